@@ -339,8 +339,9 @@ static const struct kap_prop alert_props[] = {
     KEY(INT, struct kap_config_alert, redundancy, "redundancy",
         "Number of members that must have an event before it is sent. 0: all."),
     KEY(DURATION, struct kap_config_alert, delay_per_member_ns, "delay-per-member",
-        "For each series one replica of a task is the primary, whose alerts are sent first. An alert of another "
-        "replica waits this long for it, 0.3 s at most."),
+        "The longest time that a follower waits for another replica's report of an alert, before it sends its own to "
+        "the leader. "
+        "It waits 0.3 s at most."),
     KEY(DURATION, struct kap_config_alert, full_sync_interval_ns, "full-sync-interval",
         "Longest time between two comparisons of all definitions among members."),
     KEY(DURATION, struct kap_config_alert, give_up_after_ns, "give-up-after",

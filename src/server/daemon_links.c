@@ -128,22 +128,9 @@ static void drain_alerts(void *ctx, bool leaves)
     sem_destroy(&w.done);
 }
 
-static void renew_on_loop(void *arg)
+static bool await_events(void *ctx)
 {
-    struct kap_daemon *d = arg;
-    kap_alerts_renewed(d->alerts);
-}
-
-/* For the hand-over, on its thread. */
-static void renewed(void *ctx)
-{
-    struct kap_daemon *d = ctx;
-    kap_loop_post(d->loop, renew_on_loop, d);
-}
-
-static void took_state(void *ctx, const char *member)
-{
-    kap_alerts_took_state(((struct kap_daemon *)ctx)->alerts, member);
+    return kap_alerts_await_logged(((struct kap_daemon *)ctx)->alerts);
 }
 
 static void gave_state(void *ctx, struct kap_str member)
@@ -269,11 +256,9 @@ struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d)
 void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options *ret)
 {
     ret->drain = drain_alerts;
-    ret->drain_ctx = d;
-    ret->renewed = renewed;
-    ret->took_state = took_state;
+    ret->await_events = await_events;
     ret->gave_state = gave_state;
-    ret->renewed_ctx = d;
+    ret->ctx = d;
 }
 
 void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)

@@ -296,7 +296,7 @@ static void clocks_differ(struct members *m)
     leader_killed_twice(m);
 }
 
-/* A surviving replica was as far as the primary: its events are new, also when they are dated before accepted ones. */
+/* The events of a replica that has taken a state are new, also when they are dated before accepted ones. */
 static void late_and_killed(struct members *m)
 {
     for (int i = 0; i < 3; i++) {
@@ -649,9 +649,9 @@ static const struct scenario scenarios[] = {
     /* A batch task queries at different moments on each member: replicas see a change at different data times. */
     { "replicas query at different moments", killed_and_back, 2 * KAP_S, RULE(LEVEL), { .phase_ns = 100 * KAP_MS } },
     { "clocks differ by minutes", clocks_differ, 2 * KAP_S, .options = { .ahead_ns = 12 * KAP_MINUTE } },
-    { "data are late, in no order", late_and_killed, 2 * KAP_S, .options = { .late_ns = 15 * KAP_MINUTE } },
+    { "data are late, in no order", late_and_killed, 2 * KAP_S, RULE(RESUME), { .late_ns = 15 * KAP_MINUTE } },
     { "a host's clock is corrected", after_a_wrong_date, 2 * KAP_S, .options = { .ahead_ns = 5 * KAP_MINUTE } },
-    { "all are killed at once", power_cut, 8 * KAP_S, RULE(POSITION) },
+    { "all are killed at once", power_cut, 8 * KAP_S, RULE(OUTPUT_ID) },
     { "all stopped with events to deliver", stopped_with_events_to_deliver, 10 * KAP_S },
     { "resumes, and leads the restarted leader", resumes_and_leads, 8 * KAP_S, RULE(WAIT_FOR_OTHERS) | RULE(SETTLED) },
     { "resumes, and follows the restarted leader", resumes_and_follows, 8 * KAP_S, RULE(STATE_GAP) },
@@ -667,11 +667,11 @@ static const struct scenario scenarios[] = {
     { "the leader fails with unknown events", fails_with_unknown_events, 8 * KAP_S, RULE(COMMIT) },
     { "the next leader lacks log entries", next_lacks_log_entries, 8 * KAP_S, RULE(CLAIM_ANSWERS) },
     { "the only member with a writer is restarted", only_receiver_restarts, 8 * KAP_S },
-    { "a transferred state is ahead of the log", state_ahead_of_log, 4 * KAP_S, RULE(STATE_GAP) | RULE(NEW_REPLICA) },
+    { "a transferred state is ahead of the log", state_ahead_of_log, 4 * KAP_S, RULE(STATE_GAP) },
     { "a joining member asks twice", joins_twice, 8 * KAP_S, RULE(RESEND), { .event_bytes = 2000 } },
     { "connections lose 30 %", connections_lose, (30 + 8) * KAP_S }, /* the loss, and a takeover */
     { "one member answers late", one_is_slow, 4 * KAP_S },
-    { "one connection loses 30 %", one_connection_loses, KAP_S, RULE(RELAY) | RULE(WAIT_FOR_PRIMARY) },
+    { "one connection loses 30 %", one_connection_loses, KAP_S, RULE(RELAY) },
     { "an endpoint answers a former leader", answered_late, 20 * KAP_S, RULE(LATE_OUTCOME) },
 };
 
@@ -715,9 +715,9 @@ static void end_faults(struct run *c, bool all)
 static bool is_whole(struct run *c)
 {
     const int64_t now = members_sim(c->m)->now_ns;
-    bool whole = members_view(c->m) == (size_t)c->n;
+    bool whole = members_are_whole(c->m);
     for (int i = 0; i < c->n; i++)
-        whole &= members_is_up(c->m, i) && !members_seeks(c->m, i) && !c->thaws_at[i] && !c->bright_at[i];
+        whole &= !c->thaws_at[i] && !c->bright_at[i];
     c->whole_at = !whole ? 0 : c->whole_at ? c->whole_at : now;
     return whole && now - c->whole_at >= 2 * KAP_S;
 }
@@ -1063,11 +1063,10 @@ static void each_rule_is_needed(void **state)
     if (!SIM_MANY_RUNS)
         skip();
     static const char *const rules[] = {
-        [KAP_DELIVERY_POSITION] = "positions of events",
+        [KAP_DELIVERY_OUTPUT_ID] = "IDs of outputs",
         [KAP_DELIVERY_LEVEL] = "levels",
-        [KAP_DELIVERY_NEW_REPLICA] = "new replica IDs after a restart",
-        [KAP_DELIVERY_WAIT_FOR_PRIMARY] = "waiting for the primary",
-        [KAP_DELIVERY_STATE_GAP] = "waiting after a state transfer",
+        [KAP_DELIVERY_RESUME] = "continuing the IDs of the log",
+        [KAP_DELIVERY_STATE_GAP] = "waiting before a state transfer",
         [KAP_DELIVERY_LATE_DATA] = "waiting with late data",
         [KAP_DELIVERY_COMMIT] = "members that have an event",
         [KAP_DELIVERY_IN_ORDER] = "members that know the end of the previous delivery",

@@ -11,32 +11,7 @@
 enum { SOURCES = 20 };
 #define HANGS_NS (5 * KAP_S) /* Tasks pause for this long while a leader hangs. */
 
-enum fault { KILL, STOP, PAUSE, DARK, PART, FAULTS };
 static const char *const fault_names[] = { "killed", "stopped", "suspended", "cut off", "parted" };
-
-static void set_fault(struct members *m, enum fault fault, int member, bool begins)
-{
-    if (fault == PAUSE) {
-        members_freeze(m, member, begins);
-    } else if (fault == DARK) {
-        members_cut(m, member, begins);
-    } else if (fault == PART) {
-        members_partition(m, begins ? 1U << member : 0);
-    } else if (begins) {
-        (fault == KILL ? members_kill : members_stop)(m, member);
-    } else {
-        while (members_is_up(m, member))
-            members_run(m, 20 * KAP_MS);
-        members_start(m, member);
-    }
-}
-
-static void away(struct members *m, enum fault fault, int member, int64_t for_ns)
-{
-    set_fault(m, fault, member, true);
-    members_run(m, for_ns);
-    set_fault(m, fault, member, false);
-}
 
 /* A cluster that is complete, and has no points yet. */
 static struct members *cluster_of(uint64_t seed, int members, enum members_feed feed)
@@ -61,14 +36,6 @@ static struct members *fed(uint64_t seed, int members, enum members_feed feed)
 static struct members *balanced(uint64_t seed, int members)
 {
     return fed(seed, members, MEMBERS_BALANCER);
-}
-
-static bool is_whole(const struct members *m, int members)
-{
-    bool whole = members_view(m) == (size_t)members;
-    for (int i = 0; i < members; i++)
-        whole &= members_is_up(m, i) && !members_seeks(m, i);
-    return whole;
 }
 
 static int failures; /* A test makes all its runs, and fails at its end. */
@@ -123,7 +90,7 @@ static void rolling(enum fault fault, int64_t away_ns, int64_t longest_ns)
     struct members *m = balanced(1, 3);
     for (int i = 0; i < 6; i++) {
         members_run(m, 2 * KAP_S);
-        away(m, fault, i % 3, away_ns);
+        members_away(m, fault, i % 3, away_ns);
     }
     snprintf(name, sizeof name, "each is %s for %lld ms", fault_names[fault], (long long)(away_ns / KAP_MS));
     judge(m, name, longest_ns);
@@ -162,9 +129,9 @@ static void one_after_the_other(void **state)
     for (uint64_t seed = 1; seed <= seeds(5); seed++) {
         struct members *m = balanced(seed, 5);
         members_run(m, 2 * KAP_S + (int64_t)seed * 7 * KAP_MS);
-        away(m, PART, (int)(seed % 5), 560 * KAP_MS);
+        members_away(m, PART, (int)(seed % 5), 560 * KAP_MS);
         members_run(m, 30 * KAP_MS);
-        away(m, PAUSE, (int)((seed + 1) % 5), 680 * KAP_MS);
+        members_away(m, PAUSE, (int)((seed + 1) % 5), 680 * KAP_MS);
         judge(m, "one after the other", 0);
     }
 }
@@ -194,11 +161,11 @@ static void a_partition_ends_while_one_starts(void **state)
         struct members *m = balanced(seed, 5);
         members_run(m, 2 * KAP_S);
         members_partition(m, 3);
-        away(m, KILL, 1, 9 * KAP_S);
+        members_away(m, KILL, 1, 9 * KAP_S);
         members_run(m, (int64_t)(seed * 11 % 40) * (seed % 3 ? 10 : 500) * KAP_MS);
         members_partition(m, 0);
         members_run(m, 10 * KAP_S);
-        assert_true(is_whole(m, 5));
+        assert_true(members_are_whole(m));
         judge(m, "a partition ends while one starts", 0);
     }
 }
@@ -210,7 +177,7 @@ static void a_restarted_member_joins_the_leader(void **state)
         struct members *m = balanced(seed, 2 + (int)(seed % 2));
         const int member = members_leader(m);
         members_sim(m)->link.delay_ns = 100 * KAP_MS;
-        away(m, KILL, member, 2 * KAP_S + (int64_t)seed * 90 * KAP_MS);
+        members_away(m, KILL, member, 2 * KAP_S + (int64_t)seed * 90 * KAP_MS);
         for (int i = 0; i < 300; i++) {
             members_run(m, 10 * KAP_MS);
             assert_false(members_stats(m, member).leads);
@@ -226,7 +193,7 @@ static void rare_writes_while_one_is_down(void **state)
         struct members *m = cluster_of(seed, 2 + (int)(seed % 4), MEMBERS_BALANCER);
         members_feed(m, 1, 1200 * KAP_MS + (int64_t)seed * 300 * KAP_MS, KAP_HOUR);
         members_run(m, 10 * KAP_S);
-        away(m, seed <= 4 ? KILL : STOP, (int)(seed / 2 % 2), 75 * KAP_S);
+        members_away(m, seed <= 4 ? KILL : STOP, (int)(seed / 2 % 2), 75 * KAP_S);
         assert_int_equal(judge(m, "rare writes while one is down", 500 * KAP_MS).refused, 0);
     }
 }
@@ -251,7 +218,7 @@ static void ten_minutes(void **state)
         struct members *m = cluster_of(1, 3, MEMBERS_BALANCER);
         members_feed(m, 4, KAP_S, KAP_HOUR);
         members_run(m, 2 * KAP_S);
-        away(m, fault, 1, 10 * KAP_MINUTE);
+        members_away(m, fault, 1, 10 * KAP_MINUTE);
         members_run(m, 5 * KAP_S);
         judge(m, fault_names[fault], 20 * KAP_S);
     }
@@ -264,7 +231,7 @@ static void two_apart(void **state)
     for (size_t i = 0; i < KAP_COUNT(away_ns); i++) {
         struct members *m = balanced(i + 1, 2);
         members_run(m, 3 * KAP_S);
-        away(m, PART, (int)i % 2, away_ns[i]);
+        members_away(m, PART, (int)i % 2, away_ns[i]);
         members_run(m, 5 * KAP_S);
         judge_as(m, "two members are apart", 0, false);
     }
@@ -277,7 +244,8 @@ static void one_of_two_is_cut_off(void **state)
         struct members *m = balanced(seed, 2);
         members_run(m, 3 * KAP_S);
         for (int i = 0; i < 2; i++) {
-            away(m, DARK, (int)seed % 2, (int64_t)(seed * 13 % 60 + 1) * 100 * KAP_MS + (int64_t)seed * 7 * KAP_MS);
+            members_away(m, DARK, (int)seed % 2,
+                         (int64_t)(seed * 13 % 60 + 1) * 100 * KAP_MS + (int64_t)seed * 7 * KAP_MS);
             members_run(m, 15 * KAP_S);
         }
         judge(m, "one of two is cut off", 0);
@@ -345,7 +313,7 @@ static void a_suspended_member_holds_its_backlog(void **state)
         members_partition(m, 1U << member);
         members_run(m, 2200 * KAP_MS);
         const uint64_t accepted = members_stats(m, member).counted;
-        away(m, PAUSE, member, 20 * KAP_S);
+        members_away(m, PAUSE, member, 20 * KAP_S);
         members_run(m, KAP_S);
         assert_int_equal(members_stats(m, member).counted, accepted);
         members_partition(m, 0);
@@ -384,7 +352,7 @@ static void one_broken_connection(void **state)
         members_break(m, 0, 1, true);
         members_run(m, (int64_t)(seed * 7 % 20 + 1) * KAP_S);
         if (seed % 4 == 0) {
-            away(m, STOP, 1, 3 * KAP_S);
+            members_away(m, STOP, 1, 3 * KAP_S);
             members_run(m, 10 * KAP_S);
         }
         members_break(m, 0, 1, false);
@@ -401,9 +369,9 @@ static void a_restarted_member_joins_through_a_third_one(void **state)
         const int leader = members_leader(m), other = (leader + 1) % 3;
         members_break(m, leader, other, true);
         members_run(m, 3 * KAP_S);
-        away(m, seed % 2 ? STOP : KILL, other, 2 * KAP_S);
+        members_away(m, seed % 2 ? STOP : KILL, other, 2 * KAP_S);
         members_run(m, 3 * KAP_S);
-        assert_true(is_whole(m, 3));
+        assert_true(members_are_whole(m));
         judge(m, "a restart beside a broken connection", 8 * KAP_S);
     }
 }
@@ -416,7 +384,7 @@ static void far_apart(void **state)
         struct members *m = balanced(i + 1, 3);
         members_sim(m)->link.delay_ns = ways[i];
         members_run(m, 10 * KAP_S);
-        away(m, KILL, (int)i % 2, 3 * KAP_S);
+        members_away(m, KILL, (int)i % 2, 3 * KAP_S);
         members_run(m, 10 * KAP_S);
         judge(m, "far apart", 5 * KAP_S);
     }
@@ -440,9 +408,9 @@ static void kept_and_sent_again(void **state)
         for (enum fault fault = 0; fault < PART; fault++) {
             struct members *m = fed(i + 1, 3, MEMBERS_TELEGRAF);
             members_run(m, 17 * KAP_S);
-            away(m, fault, (int)i % 3, away_ns[i]);
+            members_away(m, fault, (int)i % 3, away_ns[i]);
             members_run(m, 3 * KAP_S);
-            away(m, KILL, (int)(i + 1) % 3, away_ns[i]);
+            members_away(m, KILL, (int)(i + 1) % 3, away_ns[i]);
             judge(m, fault_names[fault], 80 * KAP_S);
         }
     }
@@ -456,7 +424,7 @@ static void subscribed(void **state)
             struct members *m = fed(i + 1, 3, MEMBERS_SUBSCRIPTION);
             const bool leads = i % 2;
             members_run(m, 5 * KAP_S);
-            away(m, fault, (members_leader(m) + !leads) % 3, i < 2 ? 10 * KAP_S : 45 * KAP_S);
+            members_away(m, fault, (members_leader(m) + !leads) % 3, i < 2 ? 10 * KAP_S : 45 * KAP_S);
             members_run(m, 5 * KAP_S);
             judge(m, fault_names[fault], leads && fault >= PAUSE ? HANGS_NS : KAP_S);
         }
@@ -469,13 +437,13 @@ static void subscribed(void **state)
 static void clocks_differ(void **state)
 {
     static const int64_t offsets_ns[] = { 0, 20 * KAP_S, -25 * KAP_S };
-    for (enum fault fault = KILL; fault < FAULTS; fault++) {
+    for (enum fault fault = KILL; fault < FAULT_KINDS; fault++) {
         struct members *m = balanced(1, 3);
         for (int i = 0; i < 3; i++)
             sim_set_wall_offset(members_sim(m), (members_leader(m) + i) % 3, offsets_ns[i]);
         for (int i = 0; i < 4; i++) {
             members_run(m, 10 * KAP_S);
-            away(m, fault, members_leader(m), 6 * KAP_S);
+            members_away(m, fault, members_leader(m), 6 * KAP_S);
         }
         const struct members_input_verdict v = judge(m, fault_names[fault], 0);
         assert_int_equal(v.clock_back, 0);
@@ -543,7 +511,7 @@ static void run(uint64_t seed)
     const int members = 3 + (int)kap_random_below(&random, 3);
     struct members *m = balanced(seed, members);
     for (uint64_t n = 3 + kap_random_below(&random, 6); n > 0; n--) {
-        const enum fault fault = (enum fault)kap_random_below(&random, FAULTS);
+        const enum fault fault = (enum fault)kap_random_below(&random, FAULT_KINDS);
         const int member = (int)kap_random_below(&random, 3);
         members_run(m, (int64_t)kap_random_below(&random, 3 * KAP_S));
         bool is_last = true;
@@ -551,8 +519,9 @@ static void run(uint64_t seed)
             is_last &= i == member || members_seeks(m, i);
         if (fault == KILL && is_last)
             continue;
-        in_order = in_order && !is_last && (fault != PART || is_whole(m, members));
-        away(m, fault, member, (int64_t)kap_random_below(&random, (uint64_t)longest[kap_random_below(&random, 3)]));
+        in_order = in_order && !is_last && (fault != PART || members_are_whole(m));
+        members_away(m, fault, member,
+                     (int64_t)kap_random_below(&random, (uint64_t)longest[kap_random_below(&random, 3)]));
     }
     judge_as(m, "a random run", 0, in_order);
 }

@@ -15,21 +15,21 @@ enum { UNSENT = 1 << 30 };     /* in states: a silence held the event back */
 #define LOOK_NS (250 * KAP_MS) /* for silences that have ended */
 
 struct form {
-    int point;
+    int event;
     char topic[4], id[12];
 };
 
 struct delivery {
     struct delivery *next;
     struct kap_delivery_key key;
-    int point, handler, number;
+    int event, handler, number;
     enum { WAITING, CONNECTING, LEFT } state;
     int64_t since, born_ns;
 };
 
 struct stored_event {
     struct kap_delivery_key key;
-    int point;
+    int event;
     char *meta;
     size_t meta_n;
     bool handlers[MEMBERS_HANDLERS];
@@ -37,17 +37,20 @@ struct stored_event {
 
 void node_settle(struct node *n)
 {
-    if (n->core && !n->frozen)
+    struct kap_str command;
+    if (n->core && !n->frozen) {
+        (void)kap_delivery_next_command(n->core, &command); /* There are only those of kap_delivery_flush(). */
         input_work(n);
+    }
     sim_wake_at(n->m->sim, n->number, n->core ? kap_delivery_deadline(n->core) : INT64_MAX);
 }
 
-static int id_of(const struct members *m, const struct point *p)
+static int id_of(const struct members *m, const struct event *e)
 {
-    return m->options.shares_id ? 0 : p->source;
+    return m->options.shares_id ? 0 : e->source;
 }
 
-static int id_number(struct kap_str id)
+int id_number(struct kap_str id)
 {
     int n = 0;
     for (size_t i = 1; i < id.n; i++)
@@ -117,20 +120,20 @@ static struct delivery **find_delivery(struct node *n, struct kap_delivery_key k
     return at;
 }
 
-static void arrive(struct node *n, int point, int handler)
+static void arrive(struct node *n, int event, int handler)
 {
     struct members *m = n->m;
-    struct point *p = &m->points[point];
+    struct event *e = &m->events[event];
     KAP_GROW(m->arrivals, m->arrivals_cap, m->narrivals + 1);
-    m->arrivals[m->narrivals++] = (struct arrival){ point, handler, n->number, m->sim->now_ns };
-    sim_trace(m->sim, "%s %d/%d arrives from %d%s", handler_names[handler], p->source, p->number, n->number,
-              p->count[handler] ? " AGAIN" : "");
-    if (!p->count[handler]++) {
-        p->first[handler].member = n->number;
-        p->first[handler].at = m->sim->now_ns;
+    m->arrivals[m->narrivals++] = (struct arrival){ event, handler, n->number, m->sim->now_ns };
+    sim_trace(m->sim, "%s %d/%d arrives from %d%s", handler_names[handler], e->source, e->number, n->number,
+              e->count[handler] ? " AGAIN" : "");
+    if (!e->count[handler]++) {
+        e->first[handler].member = n->number;
+        e->first[handler].at = m->sim->now_ns;
     }
-    if (!p->first_at)
-        p->first_at = m->sim->now_ns;
+    if (!e->first_at)
+        e->first_at = m->sim->now_ns;
 }
 
 static void take_out(struct node *n, struct delivery *del)
@@ -185,7 +188,7 @@ static void travel(struct later *l)
     struct node *n = l->node;
     struct delivery *del = delivery_of(l);
     if (!n->dark) {
-        arrive(n, del->point, del->handler);
+        arrive(n, del->event, del->handler);
         then(del, n, n->m->options.endpoint_ns / 2, answered);
     } else if (!n->frozen && is_over(n) && n->m->sim->now_ns - del->since > KAP_S) {
         failed(n, del);
@@ -245,13 +248,13 @@ static void attempt(struct later *l)
     connect_to(l);
 }
 
-static int point_of(const struct kap_delivery_event *ev)
+static int index_of(const struct kap_delivery_event *ev)
 {
-    int point;
+    int event;
     if (ev->form)
-        return ((struct form *)ev->form)->point;
-    memcpy(&point, ev->blob.p, sizeof point);
-    return point;
+        return ((struct form *)ev->form)->event;
+    memcpy(&event, ev->blob.p, sizeof event);
+    return event;
 }
 
 static void deliver(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler)
@@ -263,7 +266,7 @@ static void deliver(void *ctx, const struct kap_delivery_event *ev, struct kap_s
     struct delivery *del = KAP_NEW(struct delivery);
     *del = (struct delivery){ .next = n->queue,
                               .key = ev->key,
-                              .point = point_of(ev),
+                              .event = index_of(ev),
                               .handler = handler.p[1] - '0',
                               .number = ++n->m->deliveries,
                               .born_ns = ev->since_ns };
@@ -284,20 +287,20 @@ static bool withdraw(void *ctx, const struct kap_delivery_event *ev, struct kap_
 
 /* ---- events ---- */
 
-static struct form *form_of(const struct members *m, int point)
+static struct form *form_of(const struct members *m, int event)
 {
     struct form *f = KAP_NEW(struct form);
-    f->point = point;
+    f->event = event;
     snprintf(f->topic, sizeof f->topic, "t");
-    snprintf(f->id, sizeof f->id, "i%d", id_of(m, &m->points[point]));
+    snprintf(f->id, sizeof f->id, "i%d", id_of(m, &m->events[event]));
     return f;
 }
 
 static void encode(void *ctx, const struct kap_delivery_event *ev, struct kap_buf *ret)
 {
     const struct node *n = ctx;
-    const int point = point_of(ev);
-    kap_buf_addn(ret, &point, sizeof point);
+    const int event = index_of(ev);
+    kap_buf_addn(ret, &event, sizeof event);
     for (size_t i = 0; i < n->m->options.event_bytes; i++)
         kap_buf_addc(ret, 'x');
 }
@@ -305,45 +308,46 @@ static void encode(void *ctx, const struct kap_delivery_event *ev, struct kap_bu
 static void *accept(void *ctx, const struct kap_delivery_event *ev, struct kap_delivery_handlers *ret)
 {
     struct node *n = ctx;
-    const int point = point_of(ev);
-    const struct point *p = &n->m->points[point];
-    sim_trace(n->m->sim, "member %d takes %d/%d%s", n->number, p->source, p->number, ev->form ? "" : " from the log");
-    const int id = id_of(n->m, p);
+    const int event = index_of(ev);
+    const struct event *e = &n->m->events[event];
+    sim_trace(n->m->sim, "member %d takes %d/%d%s", n->number, e->source, e->number, ev->form ? "" : " from the log");
+    const int id = id_of(n->m, e);
     const bool silenced = ev->is_decided ? ev->held_back
                                          : id < FILLED_FROM && n->m->silent_until[id] > n->m->sim->now_ns;
     if (silenced)
         kap_delivery_hold_back(ret);
-    n->states[id] = (point + 1) | (silenced ? UNSENT : 0);
-    n->m->points[point].silenced |= silenced;
+    n->states[id] = (event + 1) | (silenced ? UNSENT : 0);
+    n->m->events[event].silenced |= silenced;
+    n->m->events[event].is_repeated |= ev->again && n->m->sim->now_ns - n->m->returned_at < MEMBERS_RETURN_NS;
     if (silenced)
-        return ev->form ? ev->form : form_of(n->m, point);
+        return ev->form ? ev->form : form_of(n->m, event);
     for (int h = 0; h < MEMBERS_HANDLERS; h++)
         kap_delivery_add_handler(ret, kap_str(handler_names[h]));
-    return ev->form ? ev->form : form_of(n->m, point);
+    return ev->form ? ev->form : form_of(n->m, event);
 }
 
 static void accepted_again(void *ctx, const struct kap_delivery_event *ev, const char *const *handlers, size_t count)
 {
     const struct node *n = ctx;
-    const int point = point_of(ev), id = id_of(n->m, &n->m->points[point]);
+    const int event = index_of(ev), id = id_of(n->m, &n->m->events[event]);
     sim_trace(n->m->sim, "member %d takes %d/%d again from the log, %zu handlers%s", n->number,
-              n->m->points[point].source, n->m->points[point].number, count,
-              (n->states[id] & ~UNSENT) == point + 1 ? "" : ", which is not its latest");
-    if ((n->states[id] & ~UNSENT) == point + 1)
-        n->states[id] = (point + 1) | (ev->held_back ? UNSENT : 0);
+              n->m->events[event].source, n->m->events[event].number, count,
+              (n->states[id] & ~UNSENT) == event + 1 ? "" : ", which is not its latest");
+    if ((n->states[id] & ~UNSENT) == event + 1)
+        n->states[id] = (event + 1) | (ev->held_back ? UNSENT : 0);
 }
 
 static void *decode(void *ctx, const struct kap_delivery_event *ev)
 {
     const struct node *n = ctx;
-    return form_of(n->m, point_of(ev));
+    return form_of(n->m, index_of(ev));
 }
 
 static void *latest(void *ctx, struct kap_str topic, struct kap_str id)
 {
     const struct node *n = ctx;
-    const int point = n->states[id_number(id)] & ~UNSENT;
-    return point ? form_of(n->m, point - 1) : NULL;
+    const int event = n->states[id_number(id)] & ~UNSENT;
+    return event ? form_of(n->m, event - 1) : NULL;
 }
 
 static void release(void *ctx, void *form)
@@ -354,12 +358,12 @@ static void release(void *ctx, void *form)
 static bool state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
 {
     const struct node *n = ctx;
-    const int point = n->states[id_number(id)];
-    if (point)
-        kap_buf_addn(ret, &point, sizeof point);
-    for (size_t i = 0; point && i < n->m->options.state_bytes; i++)
+    const int event = n->states[id_number(id)];
+    if (event)
+        kap_buf_addn(ret, &event, sizeof event);
+    for (size_t i = 0; event && i < n->m->options.state_bytes; i++)
         kap_buf_addc(ret, 'x');
-    return point;
+    return event;
 }
 
 static void state_set(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob)
@@ -369,6 +373,11 @@ static void state_set(void *ctx, struct kap_str topic, struct kap_str id, struct
         memcpy(&n->states[id_number(id)], blob.p, sizeof *n->states);
     else
         n->states[id_number(id)] = 0;
+}
+
+static void executed(void *node, uint64_t number)
+{
+    ((struct node *)node)->executed = number;
 }
 
 static void topic_drop(void *ctx, struct kap_str topic)
@@ -392,7 +401,7 @@ static void put_event(struct node *n, const struct kap_delivery_store *op)
     KAP_GROW(n->events, n->events_cap, n->nevents + 1);
     struct stored_event *e = &n->events[n->nevents++];
     *e = (struct stored_event){ .key = op->key, .meta = kap_strndup(op->meta.p, op->meta.n), .meta_n = op->meta.n };
-    memcpy(&e->point, op->blob.p, sizeof e->point);
+    memcpy(&e->event, op->blob.p, sizeof e->event);
     for (size_t i = 0; i < op->nhandlers; i++)
         e->handlers[op->handlers[i].p[1] - '0'] = true;
 }
@@ -426,27 +435,36 @@ static void store(void *ctx, const struct kap_delivery_store *op)
     }
 }
 
-static struct kap_delivery_event event_of(const struct node *n, int point)
+static struct kap_delivery_event event_of(const struct node *n, int event)
 {
     const struct members *m = n->m;
-    const struct point *p = &m->points[point];
-    struct form *f = form_of(m, point);
-    return (struct kap_delivery_event){ .source = { 1, (uint64_t)p->source + 1 },
+    const struct event *e = &m->events[event];
+    struct form *f = form_of(m, event);
+    return (struct kap_delivery_event){ .source = { 1, (uint64_t)e->source + 1 },
                                         .topic = kap_str(f->topic),
                                         .id = kap_str(f->id),
-                                        .time_ns = p->time_ns + n->number * m->options.phase_ns,
-                                        .level = p->level,
-                                        .tells_changes = !m->options.shares_id,
+                                        .time_ns = e->time_ns + n->number * m->options.phase_ns,
+                                        .level = e->level,
+                                        .tells_changes = e->tells_changes,
                                         .form = f };
 }
 
-void node_raise(struct node *n, int point, int32_t previous)
+void node_raise(struct node *n, int event, int32_t previous, int64_t after_ns)
 {
-    struct kap_delivery_event ev = event_of(n, point);
+    struct kap_delivery_event ev = event_of(n, event);
     struct kap_error err;
     ev.previous = previous;
+    ev.replica = n->replica;
+    ev.batch_ns = n->m->events[event].batch_ns;
+    ev.after_ns = ev.tells_changes ? after_ns : 0;
     if (kap_delivery_submit(n->core, &ev, &err) != KAP_OK)
         sim_trace(n->m->sim, "member %d refuses: %s", n->number, err.msg);
+}
+
+const struct event *node_latest_event(const struct node *n, int id)
+{
+    const int state = n->states[id] & ~UNSENT;
+    return state ? &n->m->events[state - 1] : NULL;
 }
 
 static void load(struct node *n)
@@ -468,9 +486,9 @@ static void load(struct node *n)
         for (int h = 0; h < MEMBERS_HANDLERS; h++)
             if (e->handlers[h])
                 handlers[nhandlers++] = kap_str(handler_names[h]);
-        struct kap_delivery_event ev = event_of(n, e->point);
+        struct kap_delivery_event ev = event_of(n, e->event);
         ev.key = e->key;
-        ev.blob = kap_strn((const char *)&e->point, sizeof e->point);
+        ev.blob = kap_strn((const char *)&e->event, sizeof e->event);
         kap_delivery_load_event(n->core, &ev, kap_strn(e->meta, e->meta_n), handlers, nhandlers);
     }
 }
@@ -660,6 +678,7 @@ static void start(struct node *n)
                                         .withdraw = withdraw,
                                         .state_get = state_get,
                                         .state_set = state_set,
+                                        .executed = executed,
                                         .topic_drop = topic_drop,
                                         .store = store,
                                         .notice = notice,
@@ -669,6 +688,7 @@ static void start(struct node *n)
     n->away_since = 0;
     n->leaves = false;
     n->leave_by = 0;
+    n->executed = 0;
     load(n);
     input_start(n);
     report_members(n);
@@ -688,6 +708,7 @@ struct members *members_new(uint64_t seed, const struct members_options *options
     m->sim->link.jitter_ns = 0; /* messages on a connection keep their order, unless a test disables that */
     kap_random_seed(&m->random, seed);
     m->n = options->members + options->spares;
+    m->script = options->real_tasks ? script_new(m) : NULL;
     for (int i = 0; i < m->n; i++) {
         struct node *n = &m->nodes[i];
         *n = (struct node){ .m = m, .number = i, .listed = i < options->members };
@@ -733,7 +754,9 @@ void members_free(struct members *m)
         kap_free(n->position);
     }
     writers_free(m);
+    script_free(m->script);
     kap_free(m->points);
+    kap_free(m->events);
     kap_free(m->arrivals);
     kap_free(m->strikes);
     sim_free(m->sim);
@@ -944,6 +967,32 @@ void members_remove(struct members *m, int member)
         kap_delivery_detach(m->nodes[member].core);
 }
 
+static void set_fault(struct members *m, enum fault fault, int member, bool begins)
+{
+    if (fault == PAUSE) {
+        members_freeze(m, member, begins);
+    } else if (fault == DARK) {
+        members_cut(m, member, begins);
+    } else if (fault == PART) {
+        members_partition(m, begins ? 1U << member : 0);
+    } else if (begins) {
+        (fault == KILL ? members_kill : members_stop)(m, member);
+    } else {
+        while (members_is_up(m, member))
+            members_run(m, 20 * KAP_MS);
+        members_start(m, member);
+    }
+}
+
+void members_away(struct members *m, enum fault fault, int member, int64_t for_ns)
+{
+    set_fault(m, fault, member, true);
+    members_run(m, for_ns);
+    set_fault(m, fault, member, false);
+    if (fault >= PAUSE)
+        m->returned_at = m->sim->now_ns;
+}
+
 bool members_is_up(const struct members *m, int member)
 {
     return m->nodes[member].core;
@@ -955,6 +1004,14 @@ bool members_are_united(const struct members *m)
     for (int i = 0; i < m->n; i++)
         listed += m->nodes[i].listed;
     return members_view(m) == listed;
+}
+
+bool members_are_whole(const struct members *m)
+{
+    bool whole = members_view(m) == (size_t)m->n;
+    for (int i = 0; i < m->n; i++)
+        whole &= members_is_up(m, i) && !members_seeks(m, i);
+    return whole;
 }
 
 size_t members_view(const struct members *m)
@@ -987,33 +1044,38 @@ int members_leader(const struct members *m)
 /* How often an event may arrive. Once more if its sender failed before it could inform the others, or if another
  * member failed at the moment of the delivery, does not know of it and takes over. And once from each side of a
  * partition. */
-static int allowed(const struct members *m, const struct point *p, int handler)
+static int allowed(const struct members *m, const struct event *e, int handler)
 {
-    const int64_t first = p->first[handler].at;
+    const int64_t first = e->first[handler].at;
     const bool parted = m->parted_at && m->parted_at - 200 * KAP_MS < first && (m->left || first < m->whole_at + KAP_S);
     bool struck = false;
     for (size_t i = 0; i < m->nstrikes && !struck; i++) {
-        const int64_t before_ns = m->strikes[i].member == p->first[handler].member ? KAP_S : 100 * KAP_MS;
+        const int64_t before_ns = m->strikes[i].member == e->first[handler].member ? KAP_S : 100 * KAP_MS;
         struck = first - before_ns < m->strikes[i].at &&
                  m->strikes[i].at < first + m->options.endpoint_ns + 100 * KAP_MS;
     }
-    return 1 + (parted || struck);
+    return 1 + (parted || struck) + e->is_repeated;
 }
 
-static void judge_point(const struct members *m, const struct point *p, struct members_verdict *v)
+static void judge_event(const struct members *m, const struct event *e, struct members_verdict *v)
 {
+    const int64_t given_at = m->points[e->point].given_at;
+    if (e->is_false) {
+        v->wrong++;
+        return;
+    }
     v->events++;
     for (int h = 0; h < MEMBERS_HANDLERS; h++) {
-        v->lost += p->given_at && p->count[h] == 0 && !p->silenced;
-        v->twice += p->count[h] > allowed(m, p, h);
-        v->repeated += p->count[h] > 1;
-        if (p->given_at && ((!p->count[h] && !p->silenced) || p->count[h] > allowed(m, p, h)) &&
-            (p->count[h] ? v->twice : v->lost) < 6)
-            sim_trace(m->sim, "%s %d/%d came %d times", handler_names[h], p->source, p->number, p->count[h]);
+        v->lost += given_at && e->count[h] == 0 && !e->silenced;
+        v->twice += e->count[h] > allowed(m, e, h);
+        v->repeated += e->count[h] > 1;
+        if (given_at && ((!e->count[h] && !e->silenced) || e->count[h] > allowed(m, e, h)) &&
+            (e->count[h] ? v->twice : v->lost) < 6)
+            sim_trace(m->sim, "%s %d/%d came %d times", handler_names[h], e->source, e->number, e->count[h]);
     }
-    if (p->first_at && p->given_at >= m->well_since) {
-        v->pause_ns = KAP_MAX(v->pause_ns, p->first_at - p->given_at);
-        v->delayed += p->first_at - p->given_at > 4 * KAP_S;
+    if (e->first_at && given_at >= m->well_since) {
+        v->pause_ns = KAP_MAX(v->pause_ns, e->first_at - given_at);
+        v->delayed += e->first_at - given_at > 4 * KAP_S;
     }
 }
 
@@ -1037,22 +1099,23 @@ struct members_verdict members_judge(struct members *m)
     struct members_verdict v = { .link_bytes = m->link_bytes,
                                  .differ = differences(m),
                                  .input = members_judge_input(m) };
-    for (size_t i = 0; i < m->npoints; i++)
-        judge_point(m, &m->points[i], &v);
+    for (size_t i = 0; i < m->nevents; i++)
+        judge_event(m, &m->events[i], &v);
     int newest[MEMBERS_HANDLERS][IDS], last[MEMBERS_HANDLERS][IDS], numbers[IDS] = { 0 };
     memset(newest, -1, sizeof newest);
     memset(last, -1, sizeof last);
-    for (size_t i = 0; i < m->npoints; i++)
-        numbers[m->points[i].source] = m->points[i].number;
+    for (size_t i = 0; i < m->nevents; i++)
+        if (!m->events[i].is_false)
+            numbers[m->events[i].source] = m->events[i].number;
     for (size_t i = 0; i < m->narrivals; i++) {
         const struct arrival *a = &m->arrivals[i];
-        const struct point *p = &m->points[a->point];
-        const bool again = a->at != p->first[a->handler].at && p->count[a->handler] <= allowed(m, p, a->handler);
-        if (p->number < newest[a->handler][p->source] && !again && v.disorder++ < 6)
-            sim_trace(m->sim, "%s %d/%d came after %d", handler_names[a->handler], p->source, p->number,
-                      newest[a->handler][p->source]);
-        newest[a->handler][p->source] = KAP_MAX(newest[a->handler][p->source], p->number);
-        last[a->handler][p->source] = p->number;
+        const struct event *e = &m->events[a->event];
+        const bool again = a->at != e->first[a->handler].at && e->count[a->handler] <= allowed(m, e, a->handler);
+        if (e->number < newest[a->handler][e->source] && !again && v.disorder++ < 6)
+            sim_trace(m->sim, "%s %d/%d came after %d", handler_names[a->handler], e->source, e->number,
+                      newest[a->handler][e->source]);
+        newest[a->handler][e->source] = KAP_MAX(newest[a->handler][e->source], e->number);
+        last[a->handler][e->source] = e->number;
     }
     for (int h = 0; h < MEMBERS_HANDLERS; h++)
         for (int i = 0; i < IDS && !m->options.shares_id; i++)
@@ -1065,7 +1128,7 @@ struct members_verdict members_judge(struct members *m)
     for (int h = 0; h < MEMBERS_HANDLERS && m->options.shares_id && leader >= 0; h++)
         for (size_t i = m->narrivals; i-- > 0;)
             if (m->arrivals[i].handler == h) {
-                v.stale += m->arrivals[i].point != (m->nodes[leader].states[0] & ~UNSENT) - 1;
+                v.stale += m->arrivals[i].event != (m->nodes[leader].states[0] & ~UNSENT) - 1;
                 break;
             }
     return v;

@@ -14,6 +14,7 @@
 #include "protocol/delivery/delivery.h"
 
 enum { MEMBERS_MAX = 8, MEMBERS_HANDLERS = 2 };
+#define MEMBERS_RETURN_NS (3500 * KAP_MS) /* in which a member that is back opens its connections and joins */
 
 struct members;
 
@@ -32,6 +33,7 @@ struct members_options {
     int64_t gone_ns;     /* until the others find that the address of a killed member refuses connections; 0: 1 s */
     int64_t endpoint_ns; /* duration of a request; 0: 5 ms */
     int64_t delay_ns;    /* delay-per-member */
+    bool real_tasks;     /* replicas run the TICKscript of members_tasks.c, for up to 10 sources */
     bool shares_id;      /* all sources raise events of one ID */
     bool repeats;        /* all events are CRITICAL */
     /* as with a batch task, the events of each member are dated this much later than those of the previous one */
@@ -58,6 +60,8 @@ void members_fill(struct members *m, int ids); /* each ID gets one event, within
 void members_run(struct members *m, int64_t for_ns);
 
 /* ---- faults ---- */
+enum fault { KILL, STOP, PAUSE, DARK, PART, FAULT_KINDS };
+void members_away(struct members *m, enum fault fault, int member, int64_t for_ns); /* begins it, runs, and ends it */
 void members_kill(struct members *m, int member);
 void members_start(struct members *m, int member);
 void members_wipe(struct members *m, int member); /* it is down, and its disk is lost */
@@ -91,6 +95,7 @@ void members_remove(struct members *m, int member);
 bool members_is_up(const struct members *m, int member);
 bool members_seeks(const struct members *m, int member); /* it is not in step, or its replica looks for a state */
 bool members_are_united(const struct members *m);        /* all listed members are in one view */
+bool members_are_whole(const struct members *m);         /* all are in one view, and their replicas run */
 size_t members_view(const struct members *m);            /* size of the largest view */
 int members_leader(const struct members *m);             /* of the largest view; -1: none */
 
@@ -118,6 +123,7 @@ bool members_count_once(const struct members_input_verdict *v);
 struct members_verdict {
     struct members_input_verdict input;
     int events, lost, stale;
+    int wrong;           /* events of a replica that an undisturbed server does not raise */
     int twice, disorder; /* except what nobody can avoid.. */
     int repeated;        /* ..which is counted here */
     int differ;          /* states of members that differ from the leader's */

@@ -1,19 +1,31 @@
 /* What the parts of the simulated members share: members.c has the alerts and the faults, members_input.c the server's
- * driver of the input and the replica, members_writers.c the points and those who write them. */
+ * driver of the input and the replica, members_tasks.c what a replica computes, members_writers.c the points and those who
+ * write them. */
 #ifndef KAP_TESTS_SIM_MEMBERS_IMPL_H
 #define KAP_TESTS_SIM_MEMBERS_IMPL_H
 
 #include "members.h"
+#include "stream/runtime/run.h"
 
 enum { IDS = 4096, FILLED_FROM = 256, POINTS = 1 << 15 };
 
 struct point {
     int source, number;
-    int64_t time_ns, made_at, first_at;
+    int64_t time_ns, made_at;
     int64_t given_at; /* when it first reached a member */
     int32_t level;
     bool is_committed; /* a writer was told so */
-    bool silenced;     /* when it was accepted */
+};
+
+/* What an undisturbed server raises. Without real tasks each point has one event, with the same index. */
+struct event {
+    int point, source, number;
+    int64_t time_ns, batch_ns, duration_ns, first_at;
+    int32_t level;
+    bool tells_changes;
+    bool is_false;    /* only a replica has raised it */
+    bool is_repeated; /* as the newest one, when a member has returned */
+    bool silenced;    /* when it was accepted */
     int count[MEMBERS_HANDLERS];
     struct {
         int member;
@@ -46,6 +58,8 @@ struct node {
     char id[16];
     struct kap_delivery *core;
     int life;
+    uint16_t replica;  /* how often its task has started */
+    uint64_t executed; /* its latest command that the leader has executed */
     bool frozen, dark, leaves, listed, barred;
     int64_t slow_ns;
     int64_t away_since;
@@ -53,7 +67,7 @@ struct node {
     struct input *input;
     struct delivery *queue; /* of the dispatcher */
     struct kap_reach reach[MEMBERS_HANDLERS];
-    int *states; /* by event ID: point + 1 */
+    int *states; /* by event ID: event + 1 */
     int *disk_states;
     uint64_t *disk_index;
     char *position;
@@ -71,8 +85,11 @@ struct members {
     int n;
     struct point *points;
     size_t npoints, points_cap;
+    struct event *events;
+    size_t nevents, events_cap;
+    struct script *script; /* NULL: there are no real tasks */
     struct arrival {
-        int point, handler, member;
+        int event, handler, member;
         int64_t at;
     } * arrivals;
     size_t narrivals, arrivals_cap;
@@ -93,6 +110,7 @@ struct members {
     int connection[MEMBERS_MAX][MEMBERS_MAX];        /* packets of an earlier connection never arrive */
     unsigned left;
     int64_t parted_at, whole_at;       /* the latest partition */
+    int64_t returned_at;               /* from a suspension or a cut of members_away() */
     int64_t silent_until[FILLED_FROM]; /* by event ID */
     int64_t well_since;                /* the endpoint */
 };
@@ -100,7 +118,19 @@ struct members {
 /* ---- members.c ---- */
 void node_settle(struct node *n);                                  /* after each input of its core */
 bool node_reaches(const struct node *n, const struct node *other); /* a call would be answered now */
-void node_raise(struct node *n, int point, int32_t previous);
+void node_raise(struct node *n, int event, int32_t previous, int64_t after_ns);
+const struct event *node_latest_event(const struct node *n, int id); /* that the member has accepted; NULL: none */
+int id_number(struct kap_str id);
+
+/* ---- members_tasks.c ---- */
+struct script *script_new(struct members *m);
+void script_free(struct script *s);               /* NULL is fine */
+void expect_events(struct members *m, int point); /* of a point that was just made */
+/* A replica of the real tasks. `is_taken`: the state is from another replica. */
+struct tasks *tasks_new(struct node *n, struct kap_str state, bool is_taken);
+void tasks_free(struct tasks *t); /* NULL is fine */
+void tasks_feed(struct tasks *t, int point, enum kap_recovery_phase phase);
+struct kap_str tasks_state(struct tasks *t); /* valid until the simulation ends */
 
 /* ---- members_input.c ---- */
 void input_new(struct node *n); /* an empty disk */

@@ -12,6 +12,7 @@
 #define UNCOMMITTED_NS (15 * KAP_S)
 #define MISSED_NS (30 * KAP_S)
 #define NOBODY_NS (2 * KAP_S)
+#define RECENT_NS (2 * KAP_S)
 #define NEWER_NS (100 * KAP_MS)
 #define FILLED_NS (35 * KAP_S)
 #define LEAVE_NS (5 * KAP_S)
@@ -29,9 +30,11 @@ struct point_set {
 struct replica {
     uint64_t hash; /* of its points, in their order */
     struct point_set counted;
+    struct kap_str tasks; /* in a copy: the state of the real tasks */
     struct {
         int8_t level;
-        int16_t next; /* the number of the point that is due */
+        uint16_t raised; /* the point of its latest event + 1 */
+        int16_t next;    /* the number of the point that is due */
     } sources[IDS];
 };
 
@@ -93,12 +96,14 @@ struct input {
         } merge;
 
         struct replica replica;
+        struct tasks *tasks; /* NULL: there are no real ones */
         int64_t checkpoint_at, state_ns;
         struct seeking {
             int64_t since, takes_at; /* since is 0 while the replica runs */
             size_t held;             /* the points of the log from here on are held for it */
             int64_t asked_ns;        /* the donor answers when it has reached this position */
             struct node *donor;      /* of `state` */
+            uint64_t command;        /* the donor answers when this one is executed; 0: it has answered */
             int64_t position_ns;
             struct replica state;
         } seeking;
@@ -130,7 +135,15 @@ static int64_t wall(const struct node *n)
 
 /* ---- the replica ---- */
 
-static void count(struct node *n, int point)
+static void raise_event(struct node *n, int point, int32_t previous)
+{
+    const struct point *points = n->m->points;
+    uint16_t *raised = &n->input->run.replica.sources[points[point].source].raised;
+    node_raise(n, point, previous, *raised ? points[*raised - 1].time_ns : 0);
+    *raised = (uint16_t)(point + 1);
+}
+
+static void count(struct node *n, int point, enum kap_recovery_phase phase)
 {
     struct members *m = n->m;
     struct replica *r = &n->input->run.replica;
@@ -146,8 +159,17 @@ static void count(struct node *n, int point)
     r->hash = (r->hash + (uint64_t)point + 1) * UINT64_C(0x9e3779b97f4a7c15);
     r->sources[p->source].next = (int16_t)KAP_MAX(r->sources[p->source].next, p->number + 1);
     r->sources[p->source].level = (int8_t)p->level;
-    if (p->level != previous || m->options.repeats)
-        node_raise(n, point, previous);
+    if (n->input->run.tasks)
+        tasks_feed(n->input->run.tasks, point, phase);
+    else if (p->level != previous || m->options.repeats)
+        raise_event(n, point, previous);
+}
+
+static void copy_replica(const struct process *run, struct replica *ret)
+{
+    *ret = run->replica;
+    if (run->tasks)
+        ret->tasks = tasks_state(run->tasks);
 }
 
 static void save_checkpoint(struct node *n)
@@ -155,7 +177,7 @@ static void save_checkpoint(struct node *n)
     struct input *in = n->input;
     if (in->run.seeking.since)
         return;
-    in->disk.checkpoint = in->run.replica;
+    copy_replica(&in->run, &in->disk.checkpoint);
     in->disk.checkpoint_n = in->disk.n;
     in->run.checkpoint_at = now(n);
 }
@@ -171,7 +193,7 @@ static void apply(struct node *n, const int *points, size_t npoints, int64_t pos
         disk->log[disk->n++] = (struct logged){ position_ns, points[i] };
         disk->last_ns = KAP_MAX(disk->last_ns, position_ns);
         if (!run->seeking.since)
-            count(n, points[i]);
+            count(n, points[i], KAP_RECOVERY_NONE);
     }
     run->applied_ns = position_ns;
     if (now(n) - run->checkpoint_at >= CHECKPOINT_NS)
@@ -211,18 +233,30 @@ static void seek_again(struct node *n)
 {
     sim_trace(n->m->sim, "the replica of member %d stops", n->number);
     save_checkpoint(n);
-    kap_delivery_renewed(n->core);
     seek(n);
+}
+
+/* Of the i-th point of the log, for a replica that begins. */
+static enum kap_recovery_phase phase_of(const struct input *in, size_t i)
+{
+    const size_t held = in->run.seeking.held;
+    if (i >= held)
+        return KAP_RECOVERY_NONE;
+    return in->disk.log[held - 1].position_ns - in->disk.log[i].position_ns < RECENT_NS ? KAP_RECOVERY_RECENT
+                                                                                        : KAP_RECOVERY_OLD;
 }
 
 static void begin_replica(struct node *n, const struct replica *state, size_t from, int64_t after_ns)
 {
     struct input *in = n->input;
+    n->replica++;
     in->run.replica = *state;
+    tasks_free(in->run.tasks);
+    in->run.tasks = n->m->script ? tasks_new(n, state->tasks, state != &in->disk.checkpoint) : NULL;
     in->run.seeking.since = 0;
     for (size_t i = from; i < in->disk.n; i++)
         if (in->disk.log[i].position_ns > after_ns)
-            count(n, in->disk.log[i].point);
+            count(n, in->disk.log[i].point, phase_of(in, i));
     save_checkpoint(n);
 }
 
@@ -250,7 +284,7 @@ static void look_for_state(struct node *n)
 {
     struct process *run = &n->input->run;
     struct seeking *s = &run->seeking;
-    if (s->donor && !is_in_step(n, s->donor))
+    if (s->donor && (!is_in_step(n, s->donor) || (s->command && !s->donor->core)))
         s->donor = NULL;
     if (!is_in_step(n, NULL))
         s->asked_ns = 0;
@@ -263,13 +297,16 @@ static void look_for_state(struct node *n)
         s->asked_ns = run->applied_ns;
     if (donor && now(n) >= s->takes_at && donor->input->run.applied_ns >= s->asked_ns) {
         s->donor = donor;
-        s->state = donor->input->run.replica;
+        copy_replica(&donor->input->run, &s->state);
         s->position_ns = donor->input->run.applied_ns;
+        s->command = kap_delivery_flush(donor->core);
+        sim_wake_at(n->m->sim, donor->number, kap_delivery_deadline(donor->core));
     }
-    if (s->donor && run->applied_ns >= s->position_ns && is_in_step(n, s->donor)) {
+    if (s->donor && s->donor->executed >= s->command)
+        s->command = 0;
+    if (s->donor && !s->command && run->applied_ns >= s->position_ns && is_in_step(n, s->donor)) {
         sim_trace(n->m->sim, "member %d takes the state of %d", n->number, s->donor->number);
         n->m->seen.taken++;
-        kap_delivery_took_state(n->core, kap_str(s->donor->id));
         begin_replica(n, &s->state, s->held, s->position_ns);
     } else if (!s->donor && !donor && is_alone(n)) {
         sim_trace(n->m->sim, "member %d continues from its checkpoint", n->number);
@@ -649,6 +686,7 @@ void input_end(struct node *n)
         next = run->items->next;
         kap_free(run->items);
     }
+    tasks_free(run->tasks);
     memset(run, 0, sizeof *run);
 }
 

@@ -204,6 +204,7 @@ static void make_point(void *ctx)
                                               .made_at = m->sim->now_ns,
                                               .level = is_bad ? 3 : 0 };
     s->number++;
+    expect_events(m, (int)m->npoints - 1);
     if (m->options.feed == MEMBERS_SUBSCRIPTION)
         send_to_subscribers(m, (int)m->npoints - 1);
     if (m->options.feed == MEMBERS_BALANCER)

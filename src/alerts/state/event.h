@@ -44,6 +44,9 @@ struct kap_event {
     uint32_t nth;
     uint64_t sequence;          /* order in the replica that raised it */
     const struct kap_sym *rule; /* of its alert node (alerts/state/rule.h); NULL: not known. Not in the binary form */
+    /* See struct kap_delivery_event for these three. They are not in the binary form. */
+    int64_t batch_ns, after_ns;
+    uint16_t replica;
     /* content */
     enum kap_level previous; /* of the latest notification; */
     enum kap_level before;   /* of the topic, set there */

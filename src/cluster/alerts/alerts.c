@@ -350,30 +350,6 @@ void kap_alerts_stay(struct kap_alerts *a)
     kap_alerts_touch(a);
 }
 
-void kap_alerts_renewed(struct kap_alerts *a)
-{
-    alerts_read_all(a);
-    kap_delivery_renewed(a->delivery);
-    kap_alerts_touch(a);
-}
-
-struct took_call {
-    struct kap_alerts *a;
-    const char *member;
-};
-
-static void take_on_loop(void *arg)
-{
-    const struct took_call *c = arg;
-    kap_delivery_took_state(c->a->delivery, kap_str(c->member));
-    kap_alerts_touch(c->a);
-}
-
-void kap_alerts_took_state(struct kap_alerts *a, const char *member)
-{
-    kap_loop_call(a->opts.loop, take_on_loop, &(struct took_call){ a, member });
-}
-
 void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *ctx), void *ctx)
 {
     finish_drain(a); /* ends an earlier drain */

@@ -39,10 +39,9 @@ void kap_alerts_quarantine_changed(struct kap_alerts *a);
 /* Hands over pending deliveries to other members, then calls done(ctx), after for_ns at most. The loop's thread. */
 void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *ctx), void *ctx);
 void kap_alerts_stay(struct kap_alerts *a); /* after a drain: the member stays in the cluster */
-void kap_alerts_renewed(
-    struct kap_alerts *a); /* tasks of this member load their states from other members; the loop's thread */
-/* A task has loaded its state from that member, and does not run yet. Any thread but the loop's. */
-void kap_alerts_took_state(struct kap_alerts *a, const char *member);
+/* Waits until the log has the events that this member's tasks have raised so far. False: that takes too long. Any thread but the
+ * loop's. */
+bool kap_alerts_await_logged(struct kap_alerts *a);
 /* Before the end: kap_alerts_store() passes all pending events and states to the outbox, on the loop's thread.
  * kap_alerts_flush() waits until they are on disk. */
 void kap_alerts_store(struct kap_alerts *a);

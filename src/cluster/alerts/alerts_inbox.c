@@ -310,12 +310,20 @@ static void number_commands(void *arg)
     w->number = w->a->commanded;
 }
 
-static bool await_commands(void *ctx)
+static void number_events(void *arg)
 {
-    struct kap_alerts *a = ctx;
+    struct awaited *w = arg;
+    alerts_read_inbox(w->a);
+    if (!w->a->closed)
+        w->number = kap_delivery_flush(w->a->delivery);
+    kap_alerts_touch(w->a);
+}
+
+static bool await_leader(struct kap_alerts *a, void (*set_number)(void *awaited))
+{
     struct awaited w = { a, UINT64_MAX };
     const int64_t until_ns = kap_clock_mono(a->opts.clock) + COMMAND_NS;
-    if (!kap_loop_call(a->opts.loop, number_commands, &w))
+    if (!kap_loop_call(a->opts.loop, set_number, &w))
         return false;
     kap_lock(&a->lock);
     for (int64_t left_ns = COMMAND_NS; a->executed < w.number && !a->closed && left_ns > 0;
@@ -324,6 +332,16 @@ static bool await_commands(void *ctx)
     const bool are_executed = a->executed >= w.number;
     kap_unlock(&a->lock);
     return are_executed;
+}
+
+static bool await_commands(void *ctx)
+{
+    return await_leader(ctx, number_commands);
+}
+
+bool kap_alerts_await_logged(struct kap_alerts *a)
+{
+    return await_leader(a, number_events);
 }
 
 static void send_command(void *ctx, struct kap_str command)

@@ -230,7 +230,7 @@ static enum kap_status hand_over_all(void *ctx, struct kap_str from, const Kap__
     if (h->tasks)
         (void)release(h, true, true); /* what ran on here would raise its alerts once more, alone */
     kap_handover_was_removed(h);
-    h->opts.drain(h->opts.drain_ctx, true);
+    h->opts.drain(h->opts.ctx, true);
     return KAP_OK;
 }
 
@@ -398,7 +398,7 @@ static bool leaves(struct kap_handover *h)
     kap_unlock(&h->lock);
     if (over) {
         report_leaving(h, false);
-        h->opts.drain(h->opts.drain_ctx, false);
+        h->opts.drain(h->opts.ctx, false);
     }
     return leaving;
 }

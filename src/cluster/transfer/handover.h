@@ -47,13 +47,9 @@ struct kap_handover_options {
     /* Deliveries in progress end or are passed to others, and none begins any more; false: they continue here.
      * Waits. */
     void (*drain)(void *ctx, bool leaves);
-    void *drain_ctx;
-    /* Tasks that ran here take their states from others. */
-    void (*renewed)(void *ctx);
-    /* One has a state of this member now, and starts next. Waits. */
-    void (*took_state)(void *ctx, const char *member);
+    bool (*await_events)(void *ctx); /* see kap_alerts_await_logged() */
     void (*gave_state)(void *ctx, struct kap_str member);
-    void *renewed_ctx; /* of these three */
+    void *ctx; /* of these three */
 };
 
 /* Registers what it answers with the peers. */

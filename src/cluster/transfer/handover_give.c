@@ -146,6 +146,8 @@ static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, c
         return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
     KAP_TRY(kap_engine_take(h->opts.engine, id, &state, &head.at, &head.queried_ns, err));
     head.at.position_ns = KAP_MAX(head.at.position_ns, position_ns);
+    if (!h->opts.await_events(h->opts.ctx))
+        return kap_fail(err, KAP_ETIMEOUT, "the leader has not confirmed the alerts of this member");
     KAP_TRY(check_step(h, to, err));
     const size_t state_bytes = state.n;
     if (asked->wants_read)
@@ -177,7 +179,7 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
             return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
         KAP_TRY((points ? begin_points : begin_giving)(h, from, asked, &number, err));
         if (!points)
-            h->opts.gave_state(h->opts.renewed_ctx, from);
+            h->opts.gave_state(h->opts.ctx, from);
     }
     Kap__Rpc__TaskPiece *piece = KAP_ARENA_NEW(arena, Kap__Rpc__TaskPiece);
     *piece = (Kap__Rpc__TaskPiece)KAP__RPC__TASK_PIECE__INIT;

@@ -111,8 +111,6 @@ static void seek_all(struct kap_handover *h)
         (void)handover_find_donors(h, r.v, r.n, &nheard);
     for (size_t i = 0; i < r.n; i++) {
         if (r.v[i]->donor[0] || r.v[i]->has_next_donor) {
-            if (n == 0)
-                h->opts.renewed(h->opts.renewed_ctx);
             kap_tasks_seek_again(h->tasks, kap_str(r.v[i]->id));
             n++;
         }
@@ -121,8 +119,6 @@ static void seek_all(struct kap_handover *h)
     kap_free(r.v);
     if (n == 0)
         return;
-    /* The replicas have raised events until they stopped, and may raise the same ones with their next state. */
-    h->opts.renewed(h->opts.renewed_ctx);
     kap_log(KAP_LOG_WARN, "cluster", "points were missed: tasks take their state from another member",
             kap_kv_i("tasks", (int64_t)n));
 }

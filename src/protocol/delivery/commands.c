@@ -88,9 +88,16 @@ void commands_on_executed(struct kap_delivery *d, struct reader *r)
         executed(d, number);
 }
 
+static const struct command *first_command(const struct kap_delivery *d)
+{
+    return d->commands.own.first ? d->commands.own.first : d->commands.received.first;
+}
+
 bool kap_delivery_next_command(struct kap_delivery *d, struct kap_str *ret)
 {
-    const struct command *c = d->commands.own.first ? d->commands.own.first : d->commands.received.first;
+    const struct command *c;
+    while ((c = first_command(d)) && c->n == 0 && d->view.role == LEADS) /* see kap_delivery_flush() */
+        kap_delivery_command_done(d);
     if (!c || !kap_delivery_decides(d))
         return false;
     *ret = kap_strn(c->bytes, c->n);

@@ -67,8 +67,6 @@ void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, st
     case PART_EXECUTED: commands_on_executed(d, &r); break;
     case PART_WRITE: input_on_write(d, from, &r); break;
     case PART_WRITE_KNOWN: input_on_known(d, from, &r); break;
-    case PART_STATE_TAKEN: transfer_on_taken(d, from, &r); break;
-    case PART_STATE_CONFIRMED: transfer_on_confirmed(d, from, &r); break;
     case PART_CALL:
     case PART_RESPONSE:
     case PART_CALL_MADE:
@@ -100,12 +98,7 @@ void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct 
 
 static struct report next_report(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev)
 {
-    record_resume(&s->record, &s->own, ev);
-    const struct report report = { .at = record_next(&s->own, ev->time_ns),
-                                   .level = ev->level,
-                                   .previous = ev->previous,
-                                   .tells_changes = ev->tells_changes && has_rule(d, KAP_DELIVERY_LEVEL),
-                                   .derived = ev->derived };
+    const struct report report = source_report(d, s, ev);
     ev->nth = report.at.n - 1;
     ev->blob = KAP_STR("");
     d->stats.submitted++;
@@ -149,9 +142,10 @@ void kap_delivery_accept(struct kap_delivery *d, const struct kap_delivery_event
     struct kap_delivery_event ev = *given;
     if (!enter_as_leader(d, ev.form))
         return;
+    ev.is_single = true;
     struct source *s = source_of(d, ev.source);
     const struct report report = next_report(d, s, &ev);
-    lead_accept(d, s, &ev, &report, d->replica, 0, 0);
+    lead_accept(d, s, &ev, &report, 0, 0);
 }
 
 void kap_delivery_notify(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct kap_str *handlers,
@@ -278,26 +272,18 @@ void kap_delivery_leave(struct kap_delivery *d)
 {
     delivery_enter(d);
     view_begin_leaving(d);
-    proposals_hurry(d);
-    proposals_tick(d);
+    proposals_flush(d);
     view_tick(d);
 }
 
-void delivery_new_replica(struct kap_delivery *d)
+uint64_t kap_delivery_flush(struct kap_delivery *d)
 {
-    d->replica = has_rule(d, KAP_DELIVERY_NEW_REPLICA) ? kap_random_u64(&d->random) | 1
-                                                       : kap_str_hash(d->config.self) | 1;
-}
-
-void kap_delivery_renewed(struct kap_delivery *d)
-{
-    delivery_enter(d);
-    size_t i = 0;
-    for (struct source *s; has_rule(d, KAP_DELIVERY_NEW_REPLICA) && (s = kap_table_next(&d->sources.by_key, &i));) {
-        s->own = (struct pace){ 0 };
-        s->record.reached = false;
-    }
-    delivery_new_replica(d);
+    if (!d->proposals.first || !has_rule(d, KAP_DELIVERY_STATE_GAP))
+        return 0;
+    delivery_input(d);
+    proposals_flush(d);
+    const uint64_t number = kap_delivery_command(d, KAP_STR(""));
+    return number ? number : UINT64_MAX;
 }
 
 void kap_delivery_stay(struct kap_delivery *d)
@@ -327,7 +313,6 @@ void kap_delivery_tick(struct kap_delivery *d)
     log_tick(d);
     store_tick(d);
     sources_forget(d);
-    transfer_tick(d);
     sync_tick(d);
     link_flush(d);
     d->ticked_at = d->now;
@@ -338,9 +323,8 @@ void kap_delivery_tick(struct kap_delivery *d)
 
 int64_t kap_delivery_deadline(const struct kap_delivery *d)
 {
-    const int64_t times[] = { link_deadline(d),     view_deadline(d),  proposals_deadline(d),
-                              store_deadline(d),    sync_deadline(d),  lead_deadline(d),
-                              transfer_deadline(d), input_deadline(d), calls_deadline(d) };
+    const int64_t times[] = { link_deadline(d), view_deadline(d), proposals_deadline(d), store_deadline(d),
+                              sync_deadline(d), lead_deadline(d), input_deadline(d),     calls_deadline(d) };
     int64_t at = d->unseen ? d->now : d->config.forget_ns > 0 ? d->sources.forget_at : INT64_MAX;
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         at = KAP_MIN(at, times[i]);
@@ -409,7 +393,6 @@ struct kap_delivery *kap_delivery_new(const struct kap_delivery_config *config, 
     d->config.max_pending = config->max_pending ? config->max_pending : 1000000;
     kap_random_seed(&d->random, config->seed);
     d->process = kap_random_u64(&d->random) | 1;
-    delivery_new_replica(d);
     delivery_enter(d);
     d->started_at = d->ticked_at = d->now;
     d->named.d = d;
@@ -481,14 +464,10 @@ static void recall_record(struct kap_delivery *d, const struct kap_delivery_even
 {
     if (latest->derived || d->log.nterms == 0 || index == 0 || index > d->log.last)
         return;
-    struct source *s = source_of(d, latest->source);
-    const struct place at = { latest->time_ns, 1 };
-    s->record = (struct record){ .newest = at,
-                                 .index = (uint32_t)index,
-                                 .latest = record_mark(at),
-                                 .level = (int8_t)latest->level,
-                                 .known = true,
-                                 .in_order = true };
+    const struct record record = {
+        .message_ns = latest->time_ns, .newest = { latest->time_ns, 1 }, .level = (int8_t)latest->level, .known = true
+    };
+    source_set_record(source_of(d, latest->source), &record, index);
 }
 
 void kap_delivery_load_state(struct kap_delivery *d, const struct kap_delivery_event *latest, uint64_t index,
@@ -509,6 +488,7 @@ void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_e
     uint64_t index = d->log.last;
     log_note_restart(d);
     struct report report = { .at = { ev->time_ns, ev->nth + 1 },
+                             .message_ns = ev->time_ns,
                              .level = ev->level,
                              .previous = ev->previous,
                              .tells_changes = ev->tells_changes };
@@ -516,6 +496,7 @@ void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_e
         index = get_number(&r);
         report.at.n = (uint32_t)get_number(&r);
         report.ordinal = r.in.n ? (uint32_t)get_number(&r) : 0;
+        report.at.time_ns = r.in.n ? get_signed(&r) : ev->time_ns;
     }
     const char *names[HANDLERS_MAX];
     const size_t n = KAP_MIN(nhandlers, KAP_COUNT(names));

@@ -35,11 +35,15 @@ enum { KAP_DELIVERY_END_OF = 1 };
 
 /* An event as a replica of a task raises it. */
 struct kap_delivery_event {
-    /* What raised it: a series of data, in one run of an alert node, with one event ID. Its data times increase. */
+    /* What raised it: a series of data, in one run of an alert node, with one event ID. */
     struct kap_delivery_key source;
     struct kap_str topic, id;
     int64_t time_ns; /* of the data */
+    int64_t batch_ns,
+        after_ns; /* the times of its batch, and of the source's previous event; 0: it has none, or it is not known */
     int32_t level, previous;
+    uint16_t replica; /* changes when the task starts again on this member */
+    bool is_single;   /* no other member raises it */
     /* The level depends on this source alone, and each change of it raises an event. Replicas may see the same
      * change at different data times. */
     bool tells_changes;
@@ -173,26 +177,25 @@ struct kap_delivery_io {
 
 /* Rules of the protocol. Tests disable them one at a time to show that each is needed. */
 enum kap_delivery_rule {
-    KAP_DELIVERY_POSITION,         /* an event that is not later than the latest accepted one is old */
-    KAP_DELIVERY_LEVEL,            /* a change to the level that is already known is old */
-    KAP_DELIVERY_NEW_REPLICA,      /* a replica that was restarted, or took a state, is no longer primary */
-    KAP_DELIVERY_WAIT_FOR_PRIMARY, /* events of other replicas wait for the report of the primary.. */
-    KAP_DELIVERY_STATE_GAP,        /* ..and for events that are part of a transferred state and not accepted yet */
-    KAP_DELIVERY_LATE_DATA,        /* a leader that may be cut off adds no input to the log for a while */
-    KAP_DELIVERY_COMMIT,           /* an event is sent when the members have it.. */
-    KAP_DELIVERY_IN_ORDER,         /* ..and know that the previous one was delivered */
-    KAP_DELIVERY_LEASE,            /* a leader that does not hear the others sends nothing */
-    KAP_DELIVERY_WAIT_FOR_OTHERS,  /* members that were missed may deliver first */
-    KAP_DELIVERY_ONE_VIEW,         /* of two views that hear each other, one ends */
-    KAP_DELIVERY_CLAIM_ANSWERS,    /* a member that claims the lead first gets the others' end of the log */
-    KAP_DELIVERY_ONE_LEADER,       /* a member that hears its leader follows no other one */
-    KAP_DELIVERY_HAND_OVER,        /* a member that leaves waits until the others know all */
-    KAP_DELIVERY_SETTLED,          /* events that a joining member has delivered are not delivered again */
-    KAP_DELIVERY_NEWEST_AGAIN,     /* if both sides delivered events of an ID, the newest is delivered once more */
-    KAP_DELIVERY_LATE_OUTCOME,     /* deliveries that ended after a change of the leader are reported to it */
-    KAP_DELIVERY_OTHER_ROUTE,      /* if the leader does not reach an endpoint, other members try */
-    KAP_DELIVERY_RELAY,            /* a third member forwards messages */
-    KAP_DELIVERY_RESEND,           /* lost messages are sent again */
+    KAP_DELIVERY_OUTPUT_ID,       /* an event whose ID is not higher than that of the latest accepted one is old */
+    KAP_DELIVERY_LEVEL,           /* a change to the level that is already known is old */
+    KAP_DELIVERY_RESUME,          /* a replica that has taken a state continues the IDs of the log */
+    KAP_DELIVERY_STATE_GAP,       /* a member hands over a state when the log has the events in it */
+    KAP_DELIVERY_LATE_DATA,       /* a leader that may be cut off adds no input to the log for a while */
+    KAP_DELIVERY_COMMIT,          /* an event is sent when the members have it.. */
+    KAP_DELIVERY_IN_ORDER,        /* ..and know that the previous one was delivered */
+    KAP_DELIVERY_LEASE,           /* a leader that does not hear the others sends nothing */
+    KAP_DELIVERY_WAIT_FOR_OTHERS, /* members that were missed may deliver first */
+    KAP_DELIVERY_ONE_VIEW,        /* of two views that hear each other, one ends */
+    KAP_DELIVERY_CLAIM_ANSWERS,   /* a member that claims the lead first gets the others' end of the log */
+    KAP_DELIVERY_ONE_LEADER,      /* a member that hears its leader follows no other one */
+    KAP_DELIVERY_HAND_OVER,       /* a member that leaves waits until the others know all */
+    KAP_DELIVERY_SETTLED,         /* events that a joining member has delivered are not delivered again */
+    KAP_DELIVERY_NEWEST_AGAIN,    /* if both sides delivered events of an ID, the newest is delivered once more */
+    KAP_DELIVERY_LATE_OUTCOME,    /* deliveries that ended after a change of the leader are reported to it */
+    KAP_DELIVERY_OTHER_ROUTE,     /* if the leader does not reach an endpoint, other members try */
+    KAP_DELIVERY_RELAY,           /* a third member forwards messages */
+    KAP_DELIVERY_RESEND,          /* lost messages are sent again */
     KAP_DELIVERY_RULES
 };
 
@@ -201,7 +204,7 @@ struct kap_delivery_config {
     const struct kap_clock *clock;
     uint64_t seed;     /* must differ at each start */
     size_t redundancy; /* members that must have an event before it is sent; 0: all */
-    /* delay-per-member: the longest time that an event of another replica waits for the primary; 0: 10 s */
+    /* delay-per-member: the longest time that a follower waits before it offers an event; 0: 10 s */
     int64_t delay_ns;
     int64_t forget_ns;  /* event IDs and series that were OK and without events for this long are forgotten; 0: never */
     size_t max_pending; /* events; 0: 1,000,000 */
@@ -270,11 +273,9 @@ void kap_delivery_leave(struct kap_delivery *d);
 void kap_delivery_stay(struct kap_delivery *d);
 /* This member leaves its view, and begins none before that time. It joins one that others have begun. */
 void kap_delivery_pause(struct kap_delivery *d, int64_t until_ns);
-/* Our replicas are about to take the states of others: the others need not wait for their reports. */
-void kap_delivery_renewed(struct kap_delivery *d);
-/* A replica of this member has taken a state of `member`. It contains events that may not be accepted yet: later
- * events of our replicas wait for these. */
-void kap_delivery_took_state(struct kap_delivery *d, struct kap_str member);
+/* Before the state of a task is handed over: its receiver does not raise the events in it, and its later events would make them old.
+ * The log has the events that were submitted so far when executed() has reached the returned number. */
+uint64_t kap_delivery_flush(struct kap_delivery *d);
 /* This member was removed from its cluster: pending events belong to the others. */
 void kap_delivery_detach(struct kap_delivery *d);
 

@@ -1,5 +1,5 @@
 /* What the files of src/protocol/delivery share:
- *   record     which replica's reports of an event are accepted
+ *   record     the IDs of outputs, by which the log takes each event once
  *   proposals  events of this member's replicas that are not accepted yet
  *   log        the entries that the leader writes and all members apply
  *   pending    accepted events that are not delivered to all their handlers
@@ -9,7 +9,6 @@
  *   view       the members that reach each other; leader and followers
  *   join       how a member joins a view
  *   sync       sends a joining member the changes that it lacks
- *   transfer   events that are part of a transferred task state and are not accepted yet
  *   input      the writes of all members, as entries of the log
  *   calls      calls of replicas to external systems, and their responses, as entries of the log
  *   responses  the table of recent calls
@@ -97,8 +96,9 @@ struct contact {                 /* what the messages of a member show */
     uint64_t clock;              /* of its latest header, to be returned in the answer */
     uint64_t process, former;    /* 0: never heard */
     struct status {              /* in the header of its latest message */
+        bool is_known;
         enum role role;
-        uint64_t number, leader, index, replica;
+        uint64_t number, leader, index;
         size_t size;  /* members of its view that the leader hears */
         uint64_t fed; /* see struct input */
         bool leaves, incomplete;
@@ -135,14 +135,6 @@ struct peer_join {       /* on the leader, while the member joins */
     struct kap_map *pending_there; /* keys of events that are pending there too */
 };
 
-struct peer_transfer { /* of task states */
-    /* taken from it: the number of the latest transfer, and of the latest one whose events are all accepted */
-    uint64_t taken, confirmed;
-    int64_t taken_at;
-    /* taken by it: the number of its latest transfer until it is answered, and our latest proposal at that time */
-    uint64_t asked, upto;
-};
-
 struct received_write { /* of another member, on the leader */
     struct received_write *next;
     uint64_t digest;
@@ -172,7 +164,6 @@ struct peer { /* another member */
     struct peer_view view;
     struct peer_join join;
     struct sync sync;
-    struct peer_transfer transfer;
     struct peer_input input;
 };
 
@@ -197,7 +188,6 @@ struct proposal {                   /* an event that a replica of this member ra
     int64_t since;
     uint64_t number; /* increasing */
     uint64_t serial; /* of its offer to the leader; 0: not offered */
-    bool is_before;  /* a later event of this replica was accepted */
     uint32_t waits;  /* in the first proposal: the latest pass in which one of its source had to wait */
 };
 
@@ -373,7 +363,7 @@ struct input {
     bool has_news;                 /* a message may let a write be appended or answered, so a tick is due */
     int64_t position_ns, clock_ns; /* of the latest entry */
     int64_t ahead_ns, slewed_at;   /* see struct kap_delivery_entry */
-    uint64_t fed;                  /* seconds in which the log got data */
+    uint64_t fed;      /* seconds in which the log got data */
     int64_t fed_at;
     uint64_t fed_index;    /* the first entry that has this number */
     int64_t unsure_at;     /* since when it misses as many members as are with it; 0: it does not */
@@ -389,6 +379,7 @@ struct input {
 struct proposals {
     struct proposal *first, *last;
     uint64_t number; /* of the latest one */
+    uint64_t urgent; /* those up to this number are offered without waiting */
     uint64_t serial; /* of the latest offer */
     uint32_t pass;   /* through all of them */
     int64_t due_at;  /* of the next pass */
@@ -443,18 +434,15 @@ struct calls {
 
 struct sources {
     struct kap_table by_key;
-    int64_t forget_at;  /* when sources without events are looked for next */
-    uint8_t forgets;    /* how often that was done */
-    uint64_t *replicas; /* replicas that are primary for sources, by their number in struct record */
-    uint16_t nreplicas;
+    int64_t forget_at; /* when sources without events are looked for next */
+    uint8_t forgets;   /* how often that was done */
 };
 
 struct kap_delivery {
     struct kap_delivery_config config;
     struct kap_delivery_io io;
     char self[KAP_DELIVERY_ID];
-    /* `replica` identifies this member's replicas of tasks. It is replaced when the member was left out of a view */
-    uint64_t process, replica;
+    uint64_t process;
     int64_t now, ticked_at, started_at;
     int64_t listens_until; /* after a suspension or a cut: it appends no input, and its driver does not act on states */
     bool defined;          /* the definitions of handlers are known */
@@ -504,25 +492,22 @@ enum part {
     PART_RECORD,
     PART_STATE,
     PART_CHANGES_SENT,
-    PART_WELCOME,   /* the leader begins to send what it has */
-    PART_TOPIC,     /* the topic was deleted */
-    PART_DELIVERED, /* a delivery has ended, from a member that does not lead */
-    PART_TRY,       /* the leader asks this member to deliver an event */
-    PART_FAILED,    /* the answer when the delivery failed */
-    /* a task state was taken from this member: asks for a confirmation when all events in it are accepted */
-    PART_STATE_TAKEN,
-    PART_STATE_CONFIRMED, /* the confirmation */
-    PART_COLLECTED,       /* an event that an internal handler of the leader has collected */
-    PART_COMMAND,         /* to the leader */
-    PART_WRITE,           /* to the leader */
-    PART_WRITE_KNOWN,     /* the answer if the log has an equal one */
-    PART_EXECUTED,        /* the answer, which follows the log entries that the command has caused */
-    PART_CALL,            /* asks the leader to assign an external call to the sender */
-    PART_RESPONSE,        /* the answer if the log has its response */
-    PART_CALL_MADE,       /* the response, to the leader */
-    PART_CALL_FAILED,     /* to the leader */
-    PART_READ,            /* asks the member that has made a call for a part of its data */
-    PART_DATA,            /* the answer */
+    PART_WELCOME,     /* the leader begins to send what it has */
+    PART_TOPIC,       /* the topic was deleted */
+    PART_DELIVERED,   /* a delivery has ended, from a member that does not lead */
+    PART_TRY,         /* the leader asks this member to deliver an event */
+    PART_FAILED,      /* the answer when the delivery failed */
+    PART_COLLECTED,   /* an event that an internal handler of the leader has collected */
+    PART_COMMAND,     /* to the leader */
+    PART_WRITE,       /* to the leader */
+    PART_WRITE_KNOWN, /* the answer if the log has an equal one */
+    PART_EXECUTED,    /* the answer, which follows the log entries that the command has caused */
+    PART_CALL,        /* asks the leader to assign an external call to the sender */
+    PART_RESPONSE,    /* the answer if the log has its response */
+    PART_CALL_MADE,   /* the response, to the leader */
+    PART_CALL_FAILED, /* to the leader */
+    PART_READ,        /* asks the member that has made a call for a part of its data */
+    PART_DATA,        /* the answer */
 };
 
 enum log_kind {
@@ -540,7 +525,6 @@ enum log_kind {
 /* delivery.c */
 void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
                      const char *text);
-void delivery_new_replica(struct kap_delivery *d);
 void delivery_enter(struct kap_delivery *d); /* each input begins here */
 void delivery_input(struct kap_delivery *d); /* the same for one that makes a tick due */
 const char *handler_name(struct kap_delivery *d, struct kap_str name);
@@ -555,13 +539,10 @@ struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key);
 void sources_note_end(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
                       uint64_t index);
 void sources_forget(struct kap_delivery *d);
-/* The number of a replica that is primary for a source. 0 when there are no more numbers: then no replica is
- * primary. */
-uint16_t replica_number(struct kap_delivery *d, uint64_t replica);
-static inline uint64_t primary_of(const struct kap_delivery *d, const struct source *s)
-{
-    return d->sources.replicas[s->record.primary];
-}
+/* Numbers the next event of this member's replica. */
+struct report source_report(const struct kap_delivery *d, struct source *s, const struct kap_delivery_event *ev);
+void source_set_record(struct source *s, const struct record *record,
+                       uint64_t index); /* of another log, or of the disk */
 
 /* invariants.c */
 void delivery_check(const struct kap_delivery *d);
@@ -593,8 +574,7 @@ void relay_note_stall(struct kap_delivery *d, struct peer *p);
 bool view_has(const struct kap_delivery *d, uint64_t process);
 /* the leader, if it accepts offers and outcomes now; NULL: it does not */
 struct peer *view_leader(struct kap_delivery *d);
-bool view_has_replica(const struct kap_delivery *d, uint64_t replica); /* the replica is on a member of the view */
-bool view_lags(const struct kap_delivery *d, const struct peer *p);    /* the others do not wait for its answers */
+bool view_lags(const struct kap_delivery *d, const struct peer *p); /* the others do not wait for its answers */
 /* it does not take the lead before this time without asking us */
 int64_t view_trusts_until(const struct kap_delivery *d, const struct peer *p);
 /* it may be running, and may have delivered events */
@@ -688,9 +668,7 @@ void lead_done(struct kap_delivery *d);
 void lead_accept_for(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev,
                      const struct report *report, const char *const *handlers, size_t n);
 void lead_accept(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev, const struct report *report,
-                 uint64_t replica, uint64_t from, uint64_t serial);
-/* Sets report.corrects, before the event is judged. */
-bool lead_corrects(const struct kap_delivery *d, const struct source *s, const struct report *report);
+                 uint64_t from, uint64_t serial);
 struct kap_delivery_key event_key(const struct kap_delivery_event *ev);
 void lead_begin(struct kap_delivery *d);
 void lead_pause(struct kap_delivery *d); /* withdraws deliveries that were not sent yet */
@@ -748,17 +726,15 @@ void route_member_joined(struct kap_delivery *d, const struct peer *p);
 void proposal_new(struct kap_delivery *d, struct source *s, const struct kap_delivery_event *ev,
                   const struct report *report);
 void proposals_settle(struct kap_delivery *d, struct source *s); /* after a change of its record */
-void proposals_accept_earlier(struct kap_delivery *d, struct source *s, const struct report *report);
-void proposals_again(struct kap_delivery *d); /* after a change of the leader */
+void proposals_again(struct kap_delivery *d);                    /* after a change of the leader */
 void proposals_tick(struct kap_delivery *d);
-void proposals_hurry(struct kap_delivery *d); /* the next tick looks at all of them */
+void proposals_flush(struct kap_delivery *d); /* offers all of them now */
 int64_t proposals_deadline(const struct kap_delivery *d);
 void proposals_answered(struct kap_delivery *d, const struct source *s, uint64_t serial);
 void proposal_free(struct kap_delivery *d, struct proposal *p);
-/* The event was accepted: removes its proposal, if there is one, and returns its form. */
-bool proposals_take(struct kap_delivery *d, struct source *s, const struct report *report, void **form);
-/* After a change of the record: has this member's replica raised the latest accepted event? */
-void proposals_compare(struct source *s);
+/* The event was accepted, from the offer of a process or else (0) from the leader's replica. Removes its proposal, and returns
+ * its form. NULL: there is none. */
+void *proposals_take(struct kap_delivery *d, struct source *s, const struct report *report, uint64_t from);
 
 /* sync.c */
 void sync_begin(struct kap_delivery *d, struct peer *to, uint64_t since); /* the changes since that log entry */
@@ -770,14 +746,6 @@ bool sync_is_under_way(const struct kap_delivery *d); /* a sync is running: noth
 bool sync_takes_log(const struct peer *p);            /* it gets new log entries, as the members of the view do */
 uint64_t sync_needs_after(const struct kap_delivery *d, uint64_t index); /* log entries after this one are needed */
 void sync_skip(struct kap_delivery *d, const struct pending *e);         /* the event is about to be removed */
-
-/* transfer.c */
-bool transfer_is_ahead(const struct kap_delivery *d); /* our replicas took a state whose events are not all accepted */
-void transfer_on_taken(struct kap_delivery *d, struct peer *from, struct reader *r);
-void transfer_on_confirmed(struct kap_delivery *d, struct peer *from, struct reader *r);
-void transfer_tick(struct kap_delivery *d);
-void transfer_forget(struct peer *p); /* it was restarted */
-int64_t transfer_deadline(const struct kap_delivery *d);
 
 /* input.c */
 void input_init(struct kap_delivery *d);
@@ -806,7 +774,7 @@ void join_note_progress(struct kap_delivery *d);      /* the request need not be
 void join_note_index(struct peer *p, uint64_t index); /* the last log entry that it has */
 void join_on_request(struct kap_delivery *d, struct peer *from, struct reader *r);
 void join_on_send_changes(struct kap_delivery *d, struct peer *from, struct reader *r);
-void put_record(const struct kap_delivery *d, struct kap_buf *b, const struct source *s);
+void put_record(struct kap_buf *b, const struct source *s);
 struct source *get_record(struct kap_delivery *d, struct reader *r, struct record *ret); /* NULL: it cannot be read */
 bool join_is_receiving(const struct kap_delivery *d); /* changes of a joining member */
 void join_forget(struct peer *p);                     /* the state of its join */

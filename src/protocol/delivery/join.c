@@ -23,19 +23,16 @@ static uint64_t in_common(const struct kap_delivery *d, const struct term *v, si
 
 /* ---- items ---- */
 
-void put_record(const struct kap_delivery *d, struct kap_buf *b, const struct source *s)
+void put_record(struct kap_buf *b, const struct source *s)
 {
     const struct record *r = &s->record;
     put_key(b, s->key);
     put_signed(b, r->newest.time_ns);
     put_number(b, r->newest.n);
-    put_signed(b, r->in_order ? r->newest.time_ns : 0);
-    put_number(b, r->in_order ? r->newest.n : 0);
+    put_signed(b, r->message_ns);
+    put_number(b, r->is_of_batch);
     put_signed(b, r->level);
     put_number(b, r->total);
-    put_word(b, primary_of(d, s));
-    put_number(b, r->latest);
-    put_number(b, r->is_mixed);
 }
 
 struct source *get_record(struct kap_delivery *d, struct reader *r, struct record *ret)
@@ -44,13 +41,10 @@ struct source *get_record(struct kap_delivery *d, struct reader *r, struct recor
     *ret = (struct record){ .known = true };
     ret->newest.time_ns = get_signed(r);
     ret->newest.n = (uint32_t)get_number(r);
-    ret->in_order = get_signed(r) == ret->newest.time_ns;
-    ret->in_order &= get_number(r) == ret->newest.n;
+    ret->message_ns = get_signed(r);
+    ret->is_of_batch = get_number(r) != 0;
     ret->level = (int8_t)get_signed(r);
     ret->total = (uint32_t)get_number(r);
-    ret->primary = replica_number(d, get_word(r));
-    ret->latest = (uint32_t)get_number(r);
-    ret->is_mixed = get_number(r) != 0;
     return r->bad ? NULL : source_of(d, key);
 }
 
@@ -123,8 +117,6 @@ static void on_welcome(struct kap_delivery *d, struct reader *r)
     const size_t n = get_terms(r, terms);
     if (get_number(r) != d->join.round || r->bad)
         return;
-    /* the leader may have received offers of earlier proposals meanwhile, which must not be accepted again */
-    delivery_new_replica(d);
     lead_keep_late(d);
     log_set_incomplete(d, true);
     if (d->config.persist_states)
@@ -171,12 +163,8 @@ static void take_record(struct kap_delivery *d, struct reader *r)
 {
     struct record taken;
     struct source *s = get_record(d, r, &taken);
-    if (!s)
-        return;
-    taken.used = s->record.used;
-    taken.index = (uint32_t)d->log.last;
-    s->record = taken;
-    proposals_compare(s);
+    if (s)
+        source_set_record(s, &taken, d->log.last);
 }
 
 static void take_state(struct kap_delivery *d, struct reader *r)
@@ -292,7 +280,7 @@ static void settle_delivered(struct kap_delivery *d, struct peer *from, struct p
     }
     struct progress *g = progress_of(from, e->ev.source);
     const bool some_wait = g->waits.at.n > 0;
-    if (!record_knows(&g->record, &e->report) || (some_wait && !place_is_before(e->report.at, g->waits.at)))
+    if (!record_knows(&g->record, &e->report) || (some_wait && !output_is_before(e->report.at, g->waits.at)))
         return;
     struct pending *before = KAP_STEAL(g->before);
     if (before)
@@ -342,7 +330,6 @@ static void merge_event(struct kap_delivery *d, struct peer *from, struct reader
         return;
     }
     struct source *s = source_of(d, ev.source);
-    report.corrects = lead_corrects(d, s, &report);
     if (record_knows(&s->record, &report)) {
         struct progress *g = progress_of(from, ev.source);
         if (!g->waits.at.n)
@@ -366,15 +353,12 @@ static void merge_record(struct kap_delivery *d, struct peer *from, struct reade
         return;
     if (is_behind) {
         from->join.has_unknown_events = true;
-        theirs.used = s->record.used;
-        theirs.primary = 0;
-        s->record = theirs;
+        source_set_record(s, &theirs, d->log.last);
     } else {
         s->record.total = theirs.total;
     }
-    proposals_compare(s);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_record(d, &b, s);
+    put_record(&b, s);
     log_append(d, LOG_RECORD, kap_buf_str(&b));
     s->record.index = (uint32_t)d->log.last;
     proposals_settle(d, s);

@@ -437,19 +437,18 @@ bool lead_outcome(struct kap_delivery *d, struct kap_delivery_key key, const cha
 static void name_event(const struct kap_delivery *d, const struct record *r, struct kap_delivery_event *ev,
                        const struct report *report)
 {
-    ev->nth = record_nth(r, report);
+    ev->nth = record_nth(r, report, ev->time_ns);
     while (pending_find(d, ev->key = event_key(ev)))
         ev->nth++;
 }
 
 static void write_event(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
-                        uint64_t replica, uint64_t from, uint64_t serial)
+                        uint64_t from, uint64_t serial)
 {
     struct kap_buf *entry = log_begin_entry(d, LOG_EVENT);
     if (!entry)
         return;
     put_event(entry, ev, report);
-    put_word(entry, replica);
     put_word(entry, from);
     put_number(entry, serial);
     put_number(entry, d->named.n);
@@ -481,17 +480,11 @@ static void decide(struct kap_delivery *d, struct kap_delivery_event *ev)
     ev->held_back = d->named.held_back;
 }
 
-bool lead_corrects(const struct kap_delivery *d, const struct source *s, const struct report *report)
-{
-    return record_is_ahead(&s->record, report->at, d->config.clock);
-}
-
 void lead_accept(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev, const struct report *report,
-                 uint64_t replica, uint64_t from, uint64_t serial)
+                 uint64_t from, uint64_t serial)
 {
     struct chain *c = chain_of(d, ev->topic, ev->id);
     struct report accepted = *report;
-    accepted.corrects = lead_corrects(d, s, report);
     accepted.ordinal = KAP_MAX(s->record.total + 1, report->ordinal);
     name_event(d, &s->record, ev, &accepted);
     if (!ev->blob.n) {
@@ -505,13 +498,9 @@ void lead_accept(struct kap_delivery *d, struct source *s, struct kap_delivery_e
         keep_only(d);
     ev->topic = chain_topic(c); /* the form may have been replaced */
     ev->id = chain_id(c);
-    write_event(d, ev, &accepted, replica, from, serial);
-    record_accept(&s->record, &accepted, replica_number(d, replica), d->log.last);
+    write_event(d, ev, &accepted, from, serial);
+    record_accept(&s->record, &accepted, d->log.last);
     sources_note_end(d, ev, &accepted, d->log.last);
-    if (replica == d->replica)
-        s->record.reached = true;
-    else
-        proposals_compare(s);
     chain_changed(d, c, d->log.last, ev->time_ns);
     c->held_back = ev->held_back;
     const bool has_earlier = c->queues;
@@ -527,7 +516,7 @@ void lead_accept_for(struct kap_delivery *d, struct source *s, struct kap_delive
 {
     d->lead.only = handlers;
     d->lead.nonly = n;
-    lead_accept(d, s, ev, report, 0, 0, 0);
+    lead_accept(d, s, ev, report, 0, 0);
     d->lead.only = NULL;
 }
 
@@ -558,7 +547,7 @@ static void name_repetition(struct kap_delivery *d, const struct chain *c, struc
 static void accept_repetition(struct kap_delivery *d, struct chain *c, const struct kap_delivery_event *ev)
 {
     const struct report report = { .at = { c->time_ns, 1 }, .level = ev->level };
-    write_event(d, ev, &report, 0, 0, 0);
+    write_event(d, ev, &report, 0, 0);
     chain_changed(d, c, d->log.last, c->time_ns);
     c->held_back = ev->held_back;
     if (pending_new(d, ev, &report, d->log.last, d->named.v, d->named.n))
@@ -625,29 +614,20 @@ void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
     struct report report;
     get_event(r, &ev, &report);
     const uint64_t view = get_number(r);
-    const uint32_t after = (uint32_t)get_number(r);
     ev.note = get_text(r);
     if (r->bad || d->view.role != LEADS || report.at.n == 0)
         return;
     if (view < d->view.leads_from)
         return; /* this member did not lead then: all events are offered again, in their order */
     struct source *s = source_of(d, ev.source);
-    const uint64_t replica = from->contact.status.replica;
-    report.corrects = lead_corrects(d, s, &report);
-    const bool is_old = primary_of(d, s) != replica && source_knows(d, s, &ev, &report);
-    const bool goes_on = after && after == s->record.latest; /* data times went backwards */
-    if (is_old && goes_on && view_has_replica(d, primary_of(d, s)))
-        return; /* it waits there until the primary has reported it, or is gone */
-    if (is_old && !goes_on) {
+    if (source_knows(d, s, &ev, &report)) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         put_number(&b, serial);
         put_key(&b, ev.source);
         link_part(from, PART_OLD, kap_buf_str(&b));
         return;
     }
-    if (!goes_on)
-        proposals_accept_earlier(d, s, &report);
-    lead_accept(d, s, &ev, &report, replica, from->contact.process, serial);
+    lead_accept(d, s, &ev, &report, from->contact.process, serial);
     proposals_settle(d, s);
 }
 

@@ -98,7 +98,6 @@ static void put_head(const struct kap_delivery *d, const struct peer *p, uint64_
     put_number(b, d->view.role);
     put_number(b, d->view.number);
     put_word(b, d->view.leader);
-    put_word(b, d->replica);
     put_number(b, d->log.last);
     put_number(b, d->lead.stable);
     put_number(b, d->input.committed);
@@ -258,7 +257,7 @@ static bool get_head(struct reader *r, struct head *h)
     h->status.role = role <= LEADS ? (enum role)role : OUTSIDE;
     h->status.number = get_number(r);
     h->status.leader = get_word(r);
-    h->status.replica = get_word(r);
+    h->status.is_known = true;
     h->status.index = get_number(r);
     h->stable = get_number(r);
     h->committed = get_number(r);
@@ -327,7 +326,6 @@ static void is_another_process(struct peer *p, uint64_t process)
     p->contact.clock = 0;
     p->contact.answered_at = 0;
     view_forget(p);
-    transfer_forget(p);
     input_forget(p);
     link_reset(&p->link);
     p->link.in_stream = p->link.in_number = 0;

@@ -186,7 +186,7 @@ void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body)
 
 /* ---- what an entry changes ---- */
 
-enum { TELLS_CHANGES = 1, AGAIN = 2, CORRECTS = 4, IS_DECIDED = 8, HELD_BACK = 16, IS_OWED = 32 };
+enum { TELLS_CHANGES = 1, AGAIN = 2, OF_BATCH = 4, IS_DECIDED = 8, HELD_BACK = 16, IS_OWED = 32 };
 
 void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const struct report *report)
 {
@@ -194,13 +194,15 @@ void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const str
     put_key(b, ev->key);
     put_text(b, ev->topic);
     put_text(b, ev->id);
-    put_signed(b, report->at.time_ns);
+    put_signed(b, ev->time_ns);
+    put_number(b, (uint64_t)report->at.time_ns - (uint64_t)ev->time_ns);
+    put_number(b, (uint64_t)report->message_ns - (uint64_t)ev->time_ns);
     put_number(b, report->at.n);
     put_number(b, ev->nth);
     put_signed(b, report->level);
     put_signed(b, report->previous);
     put_number(b, (report->tells_changes ? TELLS_CHANGES : 0) | (ev->again ? AGAIN : 0) |
-                      (report->corrects ? CORRECTS : 0) | (ev->is_decided ? IS_DECIDED : 0) |
+                      (report->is_of_batch ? OF_BATCH : 0) | (ev->is_decided ? IS_DECIDED : 0) |
                       (ev->held_back ? HELD_BACK : 0) | (ev->is_owed ? IS_OWED : 0));
     put_number(b, report->ordinal);
     put_text(b, ev->blob);
@@ -212,7 +214,9 @@ void get_event(struct reader *r, struct kap_delivery_event *ev, struct report *r
     ev->key = get_key(r);
     ev->topic = get_text(r);
     ev->id = get_text(r);
-    report->at.time_ns = ev->time_ns = get_signed(r);
+    ev->time_ns = get_signed(r);
+    *report = (struct report){ .at.time_ns = (int64_t)((uint64_t)ev->time_ns + get_number(r)) };
+    report->message_ns = (int64_t)((uint64_t)ev->time_ns + get_number(r));
     report->at.n = (uint32_t)get_number(r);
     ev->nth = (uint32_t)get_number(r);
     report->level = ev->level = (int32_t)get_signed(r);
@@ -221,7 +225,7 @@ void get_event(struct reader *r, struct kap_delivery_event *ev, struct report *r
     report->tells_changes = ev->tells_changes = flags & TELLS_CHANGES;
     ev->again = flags & AGAIN;
     ev->is_owed = flags & IS_OWED;
-    report->corrects = flags & CORRECTS;
+    report->is_of_batch = flags & OF_BATCH;
     ev->is_decided = flags & IS_DECIDED;
     ev->held_back = flags & HELD_BACK;
     report->ordinal = (uint32_t)get_number(r);
@@ -244,7 +248,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
     struct kap_delivery_event ev;
     struct report report;
     get_event(r, &ev, &report);
-    const uint64_t replica = get_word(r), from = get_word(r), serial = get_number(r);
+    const uint64_t from = get_word(r), serial = get_number(r);
     const char *handlers[HANDLERS_MAX];
     const size_t n = get_handlers(d, r, handlers);
     ev.note = get_text(r);
@@ -263,15 +267,11 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
     struct chain *c = chain_of(d, ev.topic, ev.id);
     ev.topic = chain_topic(c);
     ev.id = chain_id(c);
-    const bool is_made = proposals_take(d, s, &report, &ev.form);
+    ev.form = proposals_take(d, s, &report, from);
     d->stats.received++;
     d->stats.counted++;
-    record_accept(&s->record, &report, replica_number(d, replica), index);
+    record_accept(&s->record, &report, index);
     sources_note_end(d, &ev, &report, index);
-    if (is_made)
-        s->record.reached = true;
-    else
-        proposals_compare(s);
     d->named.n = 0;
     ev.index = index;
     ev.form = d->io.accept(d->io.ctx, &ev, &d->named);
@@ -330,10 +330,7 @@ static void take_record(struct kap_delivery *d, struct reader *r, uint64_t index
     struct source *s = get_record(d, r, &taken);
     if (!s)
         return;
-    taken.used = s->record.used;
-    taken.index = (uint32_t)index;
-    s->record = taken;
-    proposals_compare(s);
+    source_set_record(s, &taken, index);
     proposals_settle(d, s);
 }
 

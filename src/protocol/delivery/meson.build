@@ -16,6 +16,5 @@ sources += files(
     'route.c',
     'sources.c',
     'sync.c',
-    'transfer.c',
     'view.c',
 )

@@ -307,6 +307,8 @@ static void store_event(struct kap_delivery *d, struct pending *e)
     put_number(&meta, e->index);
     put_number(&meta, e->report.at.n);
     put_number(&meta, e->report.ordinal);
+    if (e->report.at.time_ns != e->ev.time_ns)
+        put_signed(&meta, e->report.at.time_ns);
     struct kap_str *handlers = KAP_ARRAY(struct kap_str, e->ntargets);
     size_t n = 0;
     for (size_t i = 0; i < e->ntargets; i++)

@@ -2,6 +2,10 @@
  * offered to the leader. */
 #include "protocol/delivery/impl.h"
 
+#define LEADER_LAGS_NS (300 * KAP_MS) /* A leader that has reported a source's previous event has a replica. */
+
+enum reporter { BY_ANOTHER, BY_LEADER, BY_THIS_MEMBER };
+
 void proposal_free(struct kap_delivery *d, struct proposal *p)
 {
     struct source *s = p->source;
@@ -26,53 +30,24 @@ void proposal_free(struct kap_delivery *d, struct proposal *p)
     kap_spares_give(&d->proposals.spares, p, sizeof *p);
 }
 
-static bool is_alone(const struct kap_delivery *d)
+/* The replica that has reported the previous event of the source is likely to report this one too. Waiting for it only saves
+ * messages. */
+static bool is_due(const struct kap_delivery *d, const struct proposal *p)
 {
-    return d->nlisted == 0;
-}
-
-static bool is_primary(const struct kap_delivery *d, const struct source *s)
-{
-    return primary_of(d, s) == d->replica || (is_alone(d) && d->view.role == LEADS);
-}
-
-/* `counts` is the latest accepted event: marks the proposals before it. */
-static void mark_earlier(struct source *s, const struct proposal *counts)
-{
-    for (struct proposal *p = s->first; p != counts; p = p->next)
-        p->is_before = true;
-}
-
-/* This member's replica raised it after the latest accepted event. */
-static bool goes_on(const struct source *s, const struct proposal *p)
-{
-    return s->record.reached && !p->is_before;
-}
-
-/* Has it waited long enough for the primary? */
-static bool is_due(const struct kap_delivery *d, const struct source *s, const struct proposal *p)
-{
-    const bool lives = view_has_replica(d, primary_of(d, s));
-    if (p->report.derived && d->view.role == FOLLOWS)
+    const enum reporter reporter = p->source->own.reporter;
+    if (p->report.derived)
         return false;
-    if (d->view.leaving)
+    if (d->view.leaving || p->number <= d->proposals.urgent || reporter == BY_THIS_MEMBER)
         return true;
-    if (transfer_is_ahead(d) || (lives && goes_on(s, p) && record_has(&s->record, &p->report)))
-        return false; /* data times went backwards: for the leader it is old as long as the primary runs */
-    const int64_t wait_ns = has_rule(d, KAP_DELIVERY_WAIT_FOR_PRIMARY)
-                                ? record_wait_ns(&s->record, lives, d->config.delay_ns)
-                                : 0;
-    /* A primary that keeps raising earlier events is only behind. Offers would give its member even more work. */
+    const int64_t wait_ns = KAP_MIN(reporter == BY_LEADER ? LEADER_LAGS_NS : OFFER_AFTER_NS, d->config.delay_ns);
+    /* A replica that keeps raising earlier events is only behind. Offers would give its member even more work. */
     if (d->now - d->proposals.taken_at < wait_ns && d->proposals.taken_since < p->since + wait_ns)
         return false;
-    return d->now - p->since >= KAP_MAX(wait_ns, d->view.role == LEADS ? 0 : OFFER_AFTER_NS);
+    return d->now - p->since >= wait_ns;
 }
 
 static void offer(struct kap_delivery *d, struct proposal *p)
 {
-    struct peer *leader = view_leader(d);
-    if (!leader)
-        return;
     p->serial = ++d->proposals.serial;
     kap_buf_reset(&d->blob);
     d->io.encode(d->io.ctx, &p->ev, &d->blob);
@@ -82,9 +57,8 @@ static void offer(struct kap_delivery *d, struct proposal *p)
     put_number(&b, p->serial);
     put_event(&b, &ev, &p->report);
     put_number(&b, d->view.number);
-    put_number(&b, goes_on(p->source, p) ? p->source->record.latest : 0);
     put_text(&b, ev.note);
-    link_part(leader, PART_OFFER, kap_buf_str(&b));
+    link_part(view_leader(d), PART_OFFER, kap_buf_str(&b));
     d->stats.offered++;
 }
 
@@ -95,54 +69,29 @@ static void accept(struct kap_delivery *d, struct proposal *p)
     struct source *s = p->source;
     p->ev.form = NULL;
     proposal_free(d, p);
-    lead_accept(d, s, &ev, &report, d->replica, 0, 0);
+    lead_accept(d, s, &ev, &report, 0, 0);
 }
 
-/* While an earlier event is undecided, only the position shows whether this one is old. A member that leaves
- * cannot wait for the events of others, and decides with what it knows. */
-static bool is_old(const struct kap_delivery *d, const struct source *s, const struct proposal *p)
+/* While an earlier event is undecided, only the ID shows whether this one is old. */
+static bool is_old(const struct kap_delivery *d, const struct proposal *p)
 {
-    if (!has_rule(d, KAP_DELIVERY_POSITION) || goes_on(s, p))
-        return false;
-    const bool knows_all = p == s->first && (!transfer_is_ahead(d) || d->view.leaving);
-    return knows_all ? source_knows(d, s, &p->ev, &p->report) : record_has(&s->record, &p->report);
-}
-
-/* A follower offers events that may be new: the leader decides. */
-static bool corrects(const struct kap_delivery *d, const struct source *s, const struct proposal *p)
-{
-    if (lead_corrects(d, s, &p->report))
-        return true;
-    return d->view.role != LEADS &&
-           (record_may_be_ahead(&s->record, &p->report) || (p != s->first && s->first->report.corrects));
+    const struct source *s = p->source;
+    return p == s->first ? source_knows(d, s, &p->ev, &p->report) : record_has(&s->record, &p->report);
 }
 
 /* False: it waits, and so do the later ones of its source. */
 static bool settle(struct kap_delivery *d, struct proposal *p)
 {
-    struct source *s = p->source;
-    p->report.corrects = corrects(d, s, p);
-    if (d->view.role == LEADS && goes_on(s, p) && !transfer_is_ahead(d) && !view_has_replica(d, primary_of(d, s)))
-        s->record.primary = replica_number(d, d->replica);
-    if (!is_primary(d, s) && is_old(d, s, p)) {
-        if (record_is_latest(&s->record, &p->report)) {
-            mark_earlier(s, p);
-            s->record.reached = true;
-            if (d->view.role == LEADS && !transfer_is_ahead(d))
-                s->record.primary = replica_number(d, d->replica);
-        }
+    if (is_old(d, p)) {
         d->stats.old++;
         proposal_free(d, p);
-        return true;
-    }
-    if (d->view.role != LEADS && (p->serial || !view_leader(d)))
-        return true;
-    if (!is_primary(d, s) && !is_due(d, s, p))
-        return false;
-    if (d->view.role == LEADS)
+    } else if (d->view.role == LEADS) {
         accept(d, p);
-    else
+    } else if (!p->serial) {
+        if (!view_leader(d) || !is_due(d, p))
+            return false;
         offer(d, p);
+    }
     return true;
 }
 
@@ -155,28 +104,12 @@ void proposals_settle(struct kap_delivery *d, struct source *s)
     }
 }
 
-static bool is_earlier(const struct proposal *p, const struct report *report)
-{
-    return p && place_is_before(p->report.at, report->at);
-}
-
-/* The leader is about to accept an event of a replica that is not the primary. Earlier events of its own replica would
- * then count as old. The last of them may be the same event, with another data time, unless its level differs. */
-void proposals_accept_earlier(struct kap_delivery *d, struct source *s, const struct report *report)
-{
-    for (struct proposal *p; (p = s->first) && primary_of(d, s) == d->replica && is_earlier(p, report);) {
-        if (is_old(d, s, p) || (!is_earlier(p->next, report) && p->report.level == report->level))
-            return;
-        accept(d, p);
-    }
-}
-
 void proposal_new(struct kap_delivery *d, struct source *s, const struct kap_delivery_event *ev,
                   const struct report *report)
 {
-    if (!s->first && d->view.role == LEADS && is_primary(d, s)) { /* the usual case: it is accepted without waiting */
+    if (!s->first && d->view.role == LEADS && !source_knows(d, s, ev, report)) {
         struct kap_delivery_event accepted = *ev;
-        lead_accept(d, s, &accepted, report, d->replica, 0, 0);
+        lead_accept(d, s, &accepted, report, 0, 0);
         return;
     }
     struct proposal *p = kap_spares_take(&d->proposals.spares, sizeof *p);
@@ -198,17 +131,18 @@ void proposal_new(struct kap_delivery *d, struct source *s, const struct kap_del
     proposals_settle(d, s);
 }
 
-void proposals_hurry(struct kap_delivery *d)
+void proposals_flush(struct kap_delivery *d)
 {
+    d->proposals.urgent = d->proposals.number;
     d->proposals.due_at = d->now;
+    proposals_tick(d);
 }
 
 void proposals_again(struct kap_delivery *d)
 {
     for (struct proposal *p = d->proposals.first; p; p = p->newer)
         p->serial = 0;
-    proposals_hurry(d);
-    proposals_tick(d);
+    proposals_flush(d);
 }
 
 void proposals_tick(struct kap_delivery *d)
@@ -240,27 +174,25 @@ void proposals_answered(struct kap_delivery *d, const struct source *s, uint64_t
         }
 }
 
-void proposals_compare(struct source *s)
+static bool is_same(const struct report *a, const struct report *b)
 {
-    s->record.reached = record_is_reached(&s->record, &s->own);
-    if (s->record.reached)
-        mark_earlier(s, NULL);
+    return a->at.time_ns == b->at.time_ns && a->at.n == b->at.n && a->message_ns == b->message_ns &&
+           a->level == b->level;
 }
 
-bool proposals_take(struct kap_delivery *d, struct source *s, const struct report *report, void **form)
+void *proposals_take(struct kap_delivery *d, struct source *s, const struct report *report, uint64_t from)
 {
     struct proposal *p = s->first;
-    while (p && (p->report.at.time_ns != report->at.time_ns || p->report.at.n != report->at.n ||
-                 p->report.level != report->level))
+    s->own.reporter = !from ? BY_LEADER : from == d->process ? BY_THIS_MEMBER : BY_ANOTHER;
+    while (p && !is_same(&p->report, report))
         p = p->next;
     if (!p)
-        return false;
-    mark_earlier(s, p);
+        return NULL;
     if (!p->serial) {
         d->proposals.taken_at = d->now;
         d->proposals.taken_since = p->since;
     }
-    *form = KAP_STEAL(p->ev.form);
+    void *form = KAP_STEAL(p->ev.form);
     proposal_free(d, p);
-    return true;
+    return form;
 }

@@ -3,80 +3,98 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define PRIMARY_NS (300 * KAP_MS) /* for a running primary, whose member may be slower than this one */
-
 #define AHEAD_NS (10 * KAP_MINUTE) /* more than the usual difference between clocks */
 
 #define TIMES_AGAIN (1U << 20) /* more than the events of one data time */
 
-static int compare(struct place a, struct place b)
+static int compare(struct output_id a, struct output_id b)
 {
     if (a.time_ns != b.time_ns)
         return a.time_ns < b.time_ns ? -1 : 1;
     return a.n < b.n ? -1 : a.n > b.n;
 }
 
-bool place_is_before(struct place a, struct place b)
+bool output_is_before(struct output_id a, struct output_id b)
 {
     return compare(a, b) < 0;
 }
 
-static bool is_far_behind(int64_t a_ns, int64_t b_ns)
-{
-    return a_ns < b_ns && (uint64_t)b_ns - (uint64_t)a_ns > AHEAD_NS;
-}
+/* ---- the replica of this member ----
+ * The ID is not part of a task's state. A replica that has taken a state has the IDs of the others from the first event on
+ * whose data time is the highest one. That is usually its first event. */
 
-bool record_is_ahead(const struct record *r, struct place at, const struct kap_clock *clock)
+struct output_id record_next(const struct record *r, struct pace *own, const struct kap_delivery_event *ev)
 {
-    if (!r->known || !is_far_behind(at.time_ns, r->newest.time_ns))
-        return false;
-    const int64_t now_ns = kap_clock_wall(clock);
-    return is_far_behind(now_ns, r->newest.time_ns) && !is_far_behind(now_ns, at.time_ns);
-}
-
-struct place record_next(struct pace *own, int64_t time_ns)
-{
-    const struct pace next = { .time = (uint64_t)time_ns, .n = 1 };
-    if (own->n && own->time == next.time)
-        own->n++;
+    if (own->replica != ev->replica) {
+        if (own->at.n || ev->after_ns)
+            own->state = PACE_UNSURE;
+        own->replica = ev->replica;
+        own->at.n = 0;
+    }
+    if (own->at.n && ev->time_ns <= own->at.time_ns)
+        own->at.n++;
     else
-        *own = next;
-    return (struct place){ time_ns, own->n };
+        own->at = (struct output_id){ ev->time_ns, 1 };
+    if (!r->known || output_is_before(r->newest, own->at))
+        own->state = PACE_IN_STEP;
+    return own->at;
 }
 
-/* The pace of a replica is not part of a task's state. If several events of that time were accepted, this may be one of them. */
-void record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev)
+/* Whether the event comes after the latest accepted one. */
+static bool follows(const struct record *r, const struct kap_delivery_event *ev, bool is_quiet)
 {
-    if (!own->n && r->newest.n == 1 && ev->time_ns == r->newest.time_ns && ev->previous == r->level &&
-        ev->level != r->level)
-        *own = (struct pace){ .time = (uint64_t)ev->time_ns, .n = r->newest.n };
+    if (r->is_of_batch && ev->batch_ns && ev->batch_ns != r->message_ns)
+        return ev->batch_ns > r->message_ns;
+    if (!ev->after_ns || ev->after_ns != r->message_ns || ev->previous != r->level)
+        return is_quiet && ev->time_ns > r->message_ns;
+    /* Its previous event looks like the latest accepted one. Of several events with one time, it may be an earlier one. */
+    return ev->time_ns != ev->after_ns || (r->newest.n == 1 && (ev->level != r->level || is_quiet));
 }
 
-static bool record_repeats(const struct record *r, const struct report *report)
+/* A wrong clock has dated an earlier event, so no data would reach the highest time again. */
+static bool is_out_of_reach(const struct record *r, const struct kap_delivery_event *ev, int64_t wall_ns)
 {
-    return r->known && report->tells_changes && report->level == r->level;
+    return r->newest.time_ns > wall_ns + AHEAD_NS && ev->time_ns <= wall_ns + AHEAD_NS;
 }
 
-bool record_may_be_ahead(const struct record *r, const struct report *report)
+struct output_id record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev,
+                               const struct record_context *context)
 {
-    return r->known && !record_repeats(r, report) && is_far_behind(report->at.time_ns, r->newest.time_ns);
+    if (context->is_single || (own->state == PACE_UNSURE && follows(r, ev, context->is_quiet)) ||
+        (own->state != PACE_IN_STEP && context->is_quiet && is_out_of_reach(r, ev, context->wall_ns)))
+        own->at = (struct output_id){ r->newest.time_ns, r->newest.n + 1 };
+    if (!output_is_before(own->at, r->newest))
+        own->state = PACE_IN_STEP;
+    return own->at;
 }
+
+/* ---- the log ---- */
 
 bool record_has(const struct record *r, const struct report *report)
 {
-    const int order = compare(report->at, r->newest);
-    return r->known && (report->corrects ? order == 0 : order <= 0);
+    return r->known && !output_is_before(r->newest, report->at);
 }
 
 bool record_is_old(const struct record *r, const struct report *report)
 {
-    return record_has(r, report) || (record_repeats(r, report) && report->previous != report->level);
+    return record_has(r, report) ||
+           (r->known && report->tells_changes && report->level == r->level && report->previous != report->level);
 }
 
 bool record_knows(const struct record *r, const struct report *report)
 {
-    return r->is_mixed ? report->ordinal <= r->total && record_has(r, report)
-                       : record_has(r, report) || (report->ordinal <= r->total && record_is_old(r, report));
+    return report->ordinal <= r->total ? record_is_old(r, report) : record_has(r, report);
+}
+
+void record_accept(struct record *r, const struct report *report, uint64_t index)
+{
+    r->newest = report->at;
+    r->message_ns = report->message_ns;
+    r->is_of_batch = report->is_of_batch;
+    r->level = (int8_t)report->level;
+    r->index = (uint32_t)index;
+    r->known = true;
+    r->total = KAP_MAX(r->total + 1, report->ordinal);
 }
 
 bool record_knows_less(const struct record *r, const struct record *other)
@@ -85,48 +103,7 @@ bool record_knows_less(const struct record *r, const struct record *other)
     return order < 0 || (order == 0 && r->total < other->total);
 }
 
-int64_t record_wait_ns(const struct record *r, bool lives, int64_t delay_ns)
+uint32_t record_nth(const struct record *r, const struct report *report, int64_t time_ns)
 {
-    return r->known && lives ? KAP_MIN(PRIMARY_NS, delay_ns) : 0;
-}
-
-void record_accept(struct record *r, const struct report *report, uint16_t primary, uint64_t index)
-{
-    r->in_order = !record_has(r, report);
-    if (r->in_order)
-        r->newest = report->at;
-    r->is_mixed |= !r->in_order;
-    r->latest = record_mark(report->at);
-    r->reached = false;
-    r->level = (int8_t)report->level;
-    r->primary = primary;
-    r->index = (uint32_t)index;
-    r->known = true;
-    r->total = KAP_MAX(r->total + 1, report->ordinal);
-}
-
-uint32_t record_nth(const struct record *r, const struct report *report)
-{
-    return record_has(r, report) ? TIMES_AGAIN + r->total : report->at.n - 1;
-}
-
-static uint32_t mark(struct pace at)
-{
-    const uint64_t parts = at.time ^ (uint64_t)at.n << 44;
-    return (uint32_t)(parts * UINT64_C(0x9e3779b97f4a7c15) >> 32) | 1;
-}
-
-uint32_t record_mark(struct place at)
-{
-    return mark((struct pace){ .time = (uint64_t)at.time_ns, .n = at.n });
-}
-
-bool record_is_reached(const struct record *r, const struct pace *own)
-{
-    return own->n && r->latest == mark(*own);
-}
-
-bool record_is_latest(const struct record *r, const struct report *report)
-{
-    return r->known && r->latest == record_mark(report->at) && report->level == r->level;
+    return time_ns == report->at.time_ns ? report->at.n - 1 : TIMES_AGAIN + r->total;
 }

@@ -3,19 +3,7 @@
 
 #include "base/small.h"
 
-uint16_t replica_number(struct kap_delivery *d, uint64_t replica)
-{
-    for (uint16_t i = d->sources.nreplicas; i-- > 0;)
-        if (d->sources.replicas[i] == replica)
-            return i;
-    if (d->sources.nreplicas == UINT16_MAX)
-        return 0;
-    if ((d->sources.nreplicas & (d->sources.nreplicas - 1)) == 0)
-        d->sources.replicas = kap_realloc(d->sources.replicas,
-                                          2 * (d->sources.nreplicas + 1) * sizeof *d->sources.replicas);
-    d->sources.replicas[d->sources.nreplicas] = replica;
-    return d->sources.nreplicas++;
-}
+#define QUIET_NS (5 * KAP_S) /* see struct record_context */
 
 static struct source *source_find(const struct kap_delivery *d, struct kap_delivery_key key)
 {
@@ -42,9 +30,42 @@ void sources_note_end(struct kap_delivery *d, const struct kap_delivery_event *e
 bool source_knows(const struct kap_delivery *d, const struct source *s, const struct kap_delivery_event *ev,
                   const struct report *report)
 {
+    if (!has_rule(d, KAP_DELIVERY_OUTPUT_ID))
+        return false;
     return record_has(&s->record, report) ||
            (record_is_old(&s->record, report) &&
             (report->level == 0 || !d->io.is_open || d->io.is_open(d->io.ctx, ev->topic, ev->id)));
+}
+
+struct report source_report(const struct kap_delivery *d, struct source *s, const struct kap_delivery_event *ev)
+{
+    const bool is_single = ev->is_single || (d->nlisted == 0 && d->view.role == LEADS);
+    struct report report = { .at = record_next(&s->record, &s->own, ev),
+                             .message_ns = ev->batch_ns ? ev->batch_ns : ev->time_ns,
+                             .level = ev->level,
+                             .previous = ev->previous,
+                             .tells_changes = ev->tells_changes && !is_single && has_rule(d, KAP_DELIVERY_LEVEL),
+                             .derived = ev->derived,
+                             .is_of_batch = ev->batch_ns != 0 };
+    if (!record_has(&s->record, &report) || (s->own.state == PACE_IN_STEP && !is_single) ||
+        !has_rule(d, KAP_DELIVERY_RESUME))
+        return report;
+    const struct record_context context = {
+        .is_single = is_single,
+        .is_quiet = record_index(&s->record, d->log.last) <= log_last_at(d, d->now - QUIET_NS),
+        .wall_ns = kap_clock_wall(d->config.clock),
+    };
+    report.at = record_resume(&s->record, &s->own, ev, &context);
+    return report;
+}
+
+void source_set_record(struct source *s, const struct record *record, uint64_t index)
+{
+    const uint8_t used = s->record.used;
+    s->record = *record;
+    s->record.used = used;
+    s->record.index = (uint32_t)index;
+    s->own.state = PACE_UNSURE;
 }
 
 struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key)
@@ -81,7 +102,6 @@ void sources_forget(struct kap_delivery *d)
 
 void sources_init(struct kap_delivery *d)
 {
-    replica_number(d, 0);
     d->sources.forget_at = d->now + d->config.forget_ns / FORGETS;
 }
 
@@ -91,5 +111,4 @@ void sources_done(struct kap_delivery *d)
     for (size_t i = 0; (s = kap_table_next(&d->sources.by_key, &i));)
         kap_small_free(s);
     kap_table_done(&d->sources.by_key);
-    kap_free(d->sources.replicas);
 }

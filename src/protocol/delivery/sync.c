@@ -27,10 +27,10 @@ static void send_event(struct peer *to, const struct pending *e)
     link_part(to, PART_EVENT, kap_buf_str(&b));
 }
 
-static void send_record(const struct kap_delivery *d, struct peer *to, const struct source *s)
+static void send_record(struct peer *to, const struct source *s)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_record(d, &b, s);
+    put_record(&b, s);
     link_part(to, PART_RECORD, kap_buf_str(&b));
 }
 
@@ -115,7 +115,7 @@ static void next_record(struct kap_delivery *d, struct peer *p)
     const uint64_t since = g->admits ? 0 : g->since; /* a restarted member has none */
     const struct source *s = next_item(&d->sources.by_key, g);
     if (s && s->record.known && (since == 0 || record_index(&s->record, d->log.last) > since))
-        send_record(d, p, s);
+        send_record(p, s);
 }
 
 static void next_state(struct kap_delivery *d, struct peer *p)

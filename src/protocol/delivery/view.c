@@ -21,16 +21,6 @@ bool view_has(const struct kap_delivery *d, uint64_t process)
     return false;
 }
 
-bool view_has_replica(const struct kap_delivery *d, uint64_t replica)
-{
-    if (replica == d->replica)
-        return true;
-    for (size_t i = 0; i < d->npeers && replica; i++)
-        if (d->peers[i].contact.status.replica == replica)
-            return view_has(d, d->peers[i].contact.process);
-    return false;
-}
-
 struct peer *view_leader(struct kap_delivery *d)
 {
     return d->view.role == FOLLOWS && d->view.follows == d->view.leader ? peer_of_process(d, d->view.leader) : NULL;
@@ -116,7 +106,6 @@ void view_leave(struct kap_delivery *d, const char *why)
     join_cancel(d);
     d->view.better_at = 0;
     d->view.changed_at = d->now;
-    delivery_new_replica(d);
     input_step(d, KAP_DELIVERY_LEFT);
 }
 
@@ -381,7 +370,7 @@ static bool may_wait_for(const struct kap_delivery *d, const struct peer *p)
         return false;
     if (liveness(d, p) == KAP_DOWN) /* it may have events to deliver that only it has, and may be starting as well */
         return d->log.incomplete && d->now - d->started_at < KAP_START_LEAD_NS;
-    if (!is_fresh(d, p) || !p->contact.status.replica) /* It states its role once it knows this process. */
+    if (!is_fresh(d, p) || !p->contact.status.is_known) /* It states its role once it knows this process. */
         return d->now - d->view.changed_at < KAP_START_LEAD_NS;
     if (p->contact.status.role != OUTSIDE)
         return d->now - d->view.changed_at < 2 * KAP_START_LEAD_NS;
@@ -456,7 +445,7 @@ static bool expects_some(const struct kap_delivery *d)
     bool found = false;
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        found |= !p->contact.status.replica && d->now - p->listed_at < GREETING_NS && view_misses(d, p);
+        found |= !p->contact.status.is_known && d->now - p->listed_at < GREETING_NS && view_misses(d, p);
     }
     return found;
 }

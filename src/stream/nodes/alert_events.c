@@ -71,6 +71,9 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
     ev->topic = kap_sym_str(s->compiled->topic);
     ev->category = kap_sym_str(s->compiled->category);
     ev->rule = s->compiled->rule;
+    ev->replica = s->compiled->replica;
+    ev->batch_ns = p ? 0 : s->batch.begin.time_ns;
+    ev->after_ns = ev->tells_changes ? v->after_ns : 0; /* else the previous event may have another source */
     ev->recoverable = !s->cfg->no_recoveries;
     ev->quiet = s->cfg->no_recoveries && v->level == KAP_LEVEL_OK;
     ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);

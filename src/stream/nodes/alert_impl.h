@@ -66,6 +66,7 @@ struct compiled { /* expressions and templates */
     struct kap_lambda *when;
     struct kap_lambda_state *when_state;
     struct kap_alert_texts texts;
+    uint16_t replica;                              /* of its events */
     const struct kap_sym *topic, *category, *rule; /* of events */
 };
 

@@ -307,6 +307,7 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
         return false;
     if (s->cfg->use_flapping && g->flapping && !(is_batch && is_ok)) /* the end of a batch's alert is always sent */
         return false;
+    v->after_ns = g->triggered ? g->last_ns : 0;
     triggered(s, g, v->time_ns);
     v->duration_ns = g->last_ns - g->first_ns;
     of->event_level = v->level & 3U;

@@ -12,8 +12,10 @@
 
 static enum kap_status open_texts(struct state *s, struct kap_error *err)
 {
+    static _Atomic uint32_t opened;
     const struct config *c = s->cfg;
     s->compiled = KAP_NEW(struct compiled);
+    s->compiled->replica = (uint16_t)(1 + opened++ % UINT16_MAX);
     s->compiled->texts.sequence = s->sequence;
     return kap_alert_texts_open(&s->compiled->texts, c->id, c->message, c->details, err);
 }

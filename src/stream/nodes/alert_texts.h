@@ -46,6 +46,7 @@ struct kap_alert_subject {
 struct kap_alert_verdict {
     enum kap_level level, previous;
     int64_t time_ns, duration_ns;
+    int64_t after_ns; /* the time of the previous event of the group and ID; 0: there is none */
 };
 
 enum kap_status kap_alert_texts_open(struct kap_alert_texts *t, struct kap_str id, struct kap_str message,
