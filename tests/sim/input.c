@@ -321,6 +321,18 @@ static void a_suspended_member_holds_its_backlog(void **state)
     }
 }
 
+/* The leader holds its writes while the follower is silent. The follower reads old entries first, and then its own backlog. */
+static void the_backlog_of_a_suspended_follower_comes_last(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct members *m = fed(seed, 2, MEMBERS_SUBSCRIPTION);
+        members_run(m, 3 * KAP_S);
+        members_away(m, PAUSE, 1 - members_leader(m), 3 * KAP_S + (int64_t)seed * 100 * KAP_MS);
+        members_run(m, 3 * KAP_S);
+        judge(m, "the backlog of a suspended follower", 0);
+    }
+}
+
 /* A member that starts finds the one that was cut off first. Their view is larger, but lacks the input of that time. */
 static void the_side_with_the_data_continues(void **state)
 {
@@ -557,6 +569,7 @@ int main(int argc, char **argv)
         TEST(a_write_that_was_committed_alone_keeps_its_place),
         TEST(a_held_write_does_not_block_its_client),
         TEST(a_suspended_member_holds_its_backlog),
+        TEST(the_backlog_of_a_suspended_follower_comes_last),
         TEST(the_side_with_the_data_continues),
         TEST(one_broken_connection),
         TEST(a_restarted_member_joins_through_a_third_one),

@@ -363,6 +363,7 @@ struct input {
     bool has_news;                 /* a message may let a write be appended or answered, so a tick is due */
     int64_t position_ns, clock_ns; /* of the latest entry */
     int64_t ahead_ns, slewed_at;   /* see struct kap_delivery_entry */
+    int64_t leader_ns; /* the cluster's clock when the leader sent the latest entry; 0: none has come in this view */
     uint64_t fed;      /* seconds in which the log got data */
     int64_t fed_at;
     uint64_t fed_index;    /* the first entry that has this number */

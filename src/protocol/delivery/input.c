@@ -68,6 +68,18 @@ static void read_entry(struct kap_delivery *d, uint64_t digest, struct kap_str b
     d->input.reader.entry(d->input.reader.ctx, &e);
 }
 
+/* An entry that is read late, as after a suspension, must not set the cluster's clock back here. The writes that have waited in the
+ * sockets, in no order, would seem older than those of the other members. */
+static void follow_clock(struct kap_delivery *d, int64_t leader_ns)
+{
+    const int64_t ahead_ns = leader_ns - d->now, before_ns = d->input.leader_ns;
+    const bool has_run_on = before_ns && leader_ns >= before_ns;
+    d->input.ahead_ns = has_run_on ? KAP_MAX(ahead_ns, d->input.ahead_ns - (leader_ns - before_ns) / (SLEW - 1))
+                                   : ahead_ns;
+    d->input.leader_ns = leader_ns;
+    d->input.slewed_at = d->now;
+}
+
 void input_on_entry(struct kap_delivery *d, struct reader *r)
 {
     const uint64_t digest = get_word(r), fed = get_number(r);
@@ -76,8 +88,7 @@ void input_on_entry(struct kap_delivery *d, struct reader *r)
         return;
     d->input.position_ns = position_ns;
     d->input.clock_ns = clock_ns;
-    d->input.ahead_ns = now_ns - d->now;
-    d->input.slewed_at = d->now;
+    follow_clock(d, now_ns);
     d->input.fed = fed;
     read_entry(d, digest, r->in);
 }
@@ -475,6 +486,7 @@ void input_step(struct kap_delivery *d, enum kap_delivery_step step)
         forget_digests(d);
     }
     d->input.holds_until = step == KAP_DELIVERY_JOINED && d->input.was_apart ? d->now + BRING_NS : 0;
+    d->input.leader_ns = 0;
     d->input.was_apart &= step != KAP_DELIVERY_JOINED;
     d->input.last_brought = NULL;
     if (d->input.reader.step)
