@@ -15,7 +15,7 @@ DURATIONS = HERE / 'e2e/durations.json'
 SECONDS_PER_TEST = 10  # the estimate for a step that DURATIONS does not have
 PYTHON = sys.executable
 RELEASE, PROGRAMS = 'build/programs', 'build/test-programs'
-SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30}  # random runs in `make check`
+SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30, 'tasks': 30}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
 # The cases of the judges in `make check`. Each takes less than two minutes. Seed 7 of twin has task-redundancy = 2,
 # so seed 8 runs with the default.

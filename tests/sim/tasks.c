@@ -1,0 +1,113 @@
+/* Members run real tasks under faults. Each replica raises only events of an undisturbed server, and the endpoint gets all of these,
+ * once and in order. */
+#include "members.h"
+
+#include "base/mem.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <cmocka.h>
+
+enum { HOSTS = 3, FEEDS = MEMBERS_BALANCER + 1 };
+
+static int64_t up_to(struct kap_random *r, int64_t most)
+{
+    return (int64_t)kap_random_below(r, (uint64_t)most);
+}
+
+static bool becomes_whole(struct members *m)
+{
+    const int64_t until_ns = members_sim(m)->now_ns + 30 * KAP_S;
+    while (!members_are_whole(m) && members_sim(m)->now_ns < until_ns)
+        members_run(m, 20 * KAP_MS);
+    return members_are_whole(m);
+}
+
+static void restart_all(struct members *m, int members, struct kap_random *r)
+{
+    const int first = (int)up_to(r, members);
+    for (int i = 0; i < members; i++)
+        for (members_stop(m, i); members_is_up(m, i);)
+            members_run(m, 1 + up_to(r, KAP_S));
+    for (int i = 0; i < members; i++) {
+        members_start(m, (first + i) % members);
+        members_run(m, up_to(r, 200 * KAP_MS));
+    }
+}
+
+/* One member at a time has a fault, and it is the leader in most cases. Faults that overlap can change the order of the points,
+ * and with it the right events: input.c has these. False: the cluster has not recovered. */
+static bool disturb(struct members *m, const struct members_options *o, struct kap_random *r)
+{
+    static const int64_t longest_ns[] = { KAP_S, 7 * KAP_S, 15 * KAP_S };
+    /* Each of two parted members behind a balancer gets half of the points. The verdict knows only one partition. */
+    bool may_part = o->members > 2 || o->feed != MEMBERS_BALANCER;
+    for (int64_t left = 3 + up_to(r, 4); left > 0; left--) {
+        members_run(m, up_to(r, 4 * KAP_S));
+        if (!becomes_whole(m))
+            return false;
+        if (o->feed != MEMBERS_SUBSCRIPTION && up_to(r, 10) == 0) { /* A subscription would not repeat its points. */
+            restart_all(m, o->members, r);
+            continue;
+        }
+        const enum fault fault = (enum fault)up_to(r, may_part ? FAULT_KINDS : PART);
+        const int member = up_to(r, 2) ? members_leader(m) : (int)up_to(r, o->members);
+        may_part &= fault != PART;
+        members_away(m, fault, member, up_to(r, longest_ns[up_to(r, KAP_COUNT(longest_ns))]));
+        if (fault >= PAUSE)
+            members_run(m, MEMBERS_RETURN_NS);
+    }
+    return becomes_whole(m);
+}
+
+static bool run(uint64_t seed, bool verbose)
+{
+    struct kap_random r;
+    kap_random_seed(&r, seed);
+    const struct members_options o = { .real_tasks = true,
+                                       .feed = (enum members_feed)(seed % FEEDS),
+                                       .members = 2 + (int)up_to(&r, 4),
+                                       .gone_ns = 100 * KAP_MS,
+                                       .slow_states = seed % 4 == 0 };
+    struct members *m = members_new(seed, &o);
+    members_sim(m)->only = verbose ? getenv("KAP_ONLY") : NULL; /* "51/" prints the events of alert 5 for host 1 */
+    members_sim(m)->silent = !verbose;
+    members_run(m, 8 * KAP_S);
+    members_feed(m, HOSTS, KAP_S, KAP_HOUR);
+    members_run(m, 3 * KAP_S);
+    const bool has_recovered = disturb(m, &o, &r);
+    members_run(m, 5 * KAP_S);
+    members_end_feed(m);
+    members_run(m, 12 * KAP_S);
+    const struct members_verdict v = members_judge(m);
+    const bool ok = has_recovered && members_count_once(&v.input) && !v.input.disorder && v.events > v.input.points &&
+                    !v.wrong && !v.lost && !v.twice && !v.disorder && !v.stale && !v.differ;
+    if (!ok || verbose)
+        print_message(
+            "run %llu: %d members, %d points (%d missing, %d out of order), %d events, %d wrong, %d lost, %d twice, "
+            "%d out of order, %d stale, %d states differ\n",
+            (unsigned long long)seed, o.members, v.input.points, v.input.missing, v.input.disorder, v.events, v.wrong,
+            v.lost, v.twice, v.disorder, v.stale, v.differ);
+    if (!ok && verbose)
+        members_report(m);
+    members_free(m);
+    return ok;
+}
+
+static void random_runs(void **state)
+{
+    const char *number = getenv("KAP_SEEDS");
+    const uint64_t seed = getenv("KAP_SEED") ? sim_seed() : 1, n = number ? strtoull(number, NULL, 10) : 20;
+    int failed = 0;
+    for (uint64_t i = 0; i < n; i++)
+        failed += !run(seed + i, n == 1);
+    assert_int_equal(failed, 0);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = { cmocka_unit_test(random_runs) };
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests_name("tasks", tests, NULL, NULL);
+}
