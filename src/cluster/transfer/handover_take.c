@@ -298,7 +298,8 @@ static bool has_newer_state(const struct kap_handover *h, const struct presence 
 /* Of members that seek a task that none runs one begins it, and the others take its state: replicas would
  * differ otherwise. It is the one with the newest state, else the one that comes first for the task. This does not depend on
  * which members are known to be alive, as both may have just started. All members must find the same order, or each would wait
- * for another one. So it depends only on what both of them know. */
+ * for another one. So it depends only on what both of them know.
+ * After a restart it is the same member for all tasks, which then share one reading of the past. */
 static bool fills_first(const struct kap_handover *h, const struct seeker *s, const char *member,
                         const struct presence *there)
 {
@@ -307,7 +308,7 @@ static bool fills_first(const struct kap_handover *h, const struct seeker *s, co
     const int64_t state_ns = atomic_load(&h->state_ns);
     if (there->fills || there->state_ns != state_ns)
         return there->fills || there->state_ns > state_ns;
-    return kap_rendezvous_before(kap_str(s->id), kap_str(member), kap_str(h->opts.self));
+    return kap_rendezvous_before(kap_str(state_ns ? "" : s->id), kap_str(member), kap_str(h->opts.self));
 }
 
 /* Members keep responses in memory, so the one that has run longest has the oldest ones. */
