@@ -843,14 +843,14 @@ static void a_definition_reaches_a_hundred_members_in_time(void **state)
     world_free(w);
 }
 
-static void a_definition_passes_a_cut_between_two_members_at_once(void **state)
+static void pass_a_cut(bool is_noticed)
 {
     struct world *w = world_new(sim_seed(), 3, (struct kap_catalog_faults){ 0 }, false);
     for (int i = 0; i < w->n; i++)
         w->listed |= sim_one(i);
     sim_cut(w->sim, 0, 2);
     sim_cut(w->sim, 2, 0);
-    w->cut[0][2] = w->cut[2][0] = true;
+    w->cut[0][2] = w->cut[2][0] = is_noticed;
     look_around(w, true);
     for (int i = 0; i < 10; i++) {
         sim_run(w->sim, 3 * KAP_S + below(w, 1000) * KAP_MS);
@@ -859,6 +859,12 @@ static void a_definition_passes_a_cut_between_two_members_at_once(void **state)
     }
     assert_string_equal(w->violation, "");
     world_free(w);
+}
+
+static void a_definition_passes_a_cut_between_two_members_at_once(void **state)
+{
+    pass_a_cut(true);
+    pass_a_cut(false);
 }
 
 /* What is changed by a clock that is an hour ahead is known to all, and no later change loses against it. */

@@ -31,7 +31,7 @@ static void set_change(struct kap_handover *h, int64_t run_ns)
 {
     kap_lock(&h->lock);
     h->changes_to_ns = run_ns;
-    h->is_change_due = false;
+    h->is_change_due = run_ns && run_ns == h->changed_to_ns; /* The log does not take an equal entry again. */
     pthread_cond_broadcast(&h->woken);
     kap_unlock(&h->lock);
 }
@@ -66,6 +66,7 @@ void kap_handover_change_is_due(struct kap_handover *h, int64_t run_ns)
 {
     const int64_t until_ns = handover_now(h) + ENDS_NS;
     kap_lock(&h->lock);
+    h->changed_to_ns = run_ns;
     if (h->changes_to_ns == run_ns) {
         h->is_change_due = true;
         pthread_cond_broadcast(&h->woken);

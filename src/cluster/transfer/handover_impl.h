@@ -84,6 +84,7 @@ struct kap_handover {
     int64_t leaving_until_ns;
     int64_t changed_ns;       /* when the members changed; 0: checkpoints were sent since */
     int64_t refuses_until_ns; /* clients, as it is being removed; 0: it does not */
+    int64_t changed_to_ns;    /* the run of the latest entry for a change */
     int64_t changes_to_ns;    /* the next run of the task that waits for its change; 0: none does */
     bool is_change_due;       /* then: its entry has come, and the input waits */
     bool has_missed;          /* see kap_handover_stop_replicas() */

@@ -158,6 +158,7 @@ struct batch {
     size_t n, cap, refs_cap, bytes;
     ProtobufCBinaryData *also_to;
     size_t nalso_to;
+    bool is_passed_on;
 };
 
 static void batch_send(struct batch *b)
@@ -173,6 +174,7 @@ static void batch_send(struct batch *b)
         m.entries = b->refs;
         m.n_also_to = b->nalso_to;
         m.also_to = b->also_to;
+        m.is_passed_on = b->is_passed_on;
     } else {
         m.n_wanted = b->n;
         m.wanted = b->refs;
@@ -197,18 +199,26 @@ static void batch_done(struct batch *b)
     kap_free(b->refs);
 }
 
+/* A connection may have broken unnoticed. So each member also passes a task on to the one before it: see pass_on(). */
 void catalog_push(struct kap_catalog *c, const struct entry *e)
 {
-    KAP_AUTO_FREE ProtobufCBinaryData *unreached = KAP_ARRAY(ProtobufCBinaryData, c->npeers + 1);
+    KAP_AUTO_FREE ProtobufCBinaryData *also_to = KAP_ARRAY(ProtobufCBinaryData, c->npeers + 1);
+    const struct peer *before = NULL;
     size_t n = 0;
-    for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->listed && !c->peers[i]->linked)
-            unreached[n++] = kap_pb(kap_str(c->peers[i]->id));
     for (size_t i = 0; i < c->npeers; i++) {
+        if (c->peers[i]->listed && c->peers[i]->linked)
+            before = c->peers[i];
+        else if (c->peers[i]->listed)
+            also_to[n++] = kap_pb(kap_str(c->peers[i]->id));
+    }
+    for (size_t i = 0; i < c->npeers && before; i++) {
         struct peer *p = c->peers[i];
         if (!p->listed || !p->linked)
             continue;
-        struct batch b = { .c = c, .to = p, .what = BATCH_ENTRIES, .also_to = unreached, .nalso_to = n };
+        struct batch b = { .c = c, .to = p, .what = BATCH_ENTRIES, .also_to = also_to, .nalso_to = n };
+        if (e->e.kind == KAP_CATALOG_TASK && before != p)
+            also_to[b.nalso_to++] = kap_pb(kap_str(before->id));
+        before = p;
         batch_add(&b, &e->e);
         batch_done(&b);
         peer_compare_at(p, catalog_now(c) + RETRY_NS);
@@ -349,7 +359,9 @@ static void pass_on(struct kap_catalog *c, const Kap__Rpc__CatalogMessage *m, co
 {
     const struct entry *mine = m->n_also_to ? catalog_find(c, e->kind, e->id) : NULL;
     for (size_t i = 0; mine && mine->e.stamp == e->stamp && i < m->n_also_to; i++) {
-        struct batch b = { .c = c, .to = peer_find(c, kap_pb_str(m->also_to[i])), .what = BATCH_ENTRIES };
+        struct batch b = {
+            .c = c, .to = peer_find(c, kap_pb_str(m->also_to[i])), .what = BATCH_ENTRIES, .is_passed_on = true
+        };
         if (b.to && b.to->listed && b.to->linked)
             batch_add(&b, e);
         batch_done(&b);
@@ -396,7 +408,7 @@ void kap_catalog_message(struct kap_catalog *c, struct kap_str member, struct ka
         peer_compare_at(p, catalog_now(c)); /* what it was sent before did not count */
     for (size_t i = 0; i < m->n_entries; i++) {
         const struct kap_catalog_entry e = read_entry(m->entries[i]);
-        p->digest_due = true;
+        p->digest_due |= !m->is_passed_on;
         catalog_apply(c, member, &e, m->watermark);
         pass_on(c, m, &e);
     }
