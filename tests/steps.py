@@ -124,7 +124,9 @@ def soak(b: Builds, seed: int) -> list[Step]:
              'overload': f'{PYTHON} tests/soak/overload.py {b.release}',
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
     judged = {'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
-              'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1'}
+              'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',
+              # A task changes while it moves, and beside a broken connection; a batch task continues without a state.
+              'twin.failed': '26210008 26210009 26210029'}
     return [*release_builds(b),
             Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
             *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in computing.items()),

@@ -38,11 +38,11 @@ static void align(struct kap_tasks *t, struct kap_definition *def)
         kap_tasks_set_presence(t, def->id, false, true);
         return;
     }
-    if (r.leaving)
+    if (r.leaving && wanted)
         kap_tasks_set_presence(t, def->id, false, false);
     if (wanted && def->reloading && kap_tasks_change_sought(t, def))
         return;
-    if (wanted && changes_in_step(t, def, &r)) {
+    if (def->enabled && changes_in_step(t, def, &r)) { /* A task that is moving away may have its only state here. */
         (void)kap_tasks_reload(t, def, true, NULL);
         return;
     }

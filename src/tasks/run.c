@@ -79,7 +79,7 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
     if (kap_tasks_change_sought(t, def))
         return KAP_OK;
     const int64_t old_run_ns = kap_tasks_running(t, def->id).run_ns;
-    const bool holds = t->opt.engine && t->started && def->type == KAP_TASK_STREAM && kap_tasks_is_placed(t, def->id);
+    const bool holds = t->opt.engine && t->started && def->type == KAP_TASK_STREAM;
     struct kap_hold *hold = holds ? kap_engine_hold_after(t->opt.engine, def->id, def->dbrps, def->ndbrps,
                                                           RELOAD_HELD_BYTES)
                                   : NULL;
