@@ -48,7 +48,13 @@ static bool follows(const struct record *r, const struct kap_delivery_event *ev,
     if (!ev->after_ns || ev->after_ns != r->message_ns || ev->previous != r->level)
         return is_quiet && ev->time_ns > r->message_ns;
     /* Its previous event looks like the latest accepted one. Of several events with one time, it may be an earlier one. */
-    return ev->time_ns != ev->after_ns || (r->newest.n == 1 && (ev->level != r->level || is_quiet));
+    return ev->time_ns != ev->after_ns || (r->newest.n == 1 && is_quiet);
+}
+
+/* The recovery of a batch has the time at which the next batch begins. */
+static bool changes_at_the_same_time(const struct record *r, const struct kap_delivery_event *ev)
+{
+    return r->newest.n == 1 && ev->time_ns == r->newest.time_ns && ev->previous == r->level && ev->level != r->level;
 }
 
 /* A wrong clock has dated an earlier event, so no data would reach the highest time again. */
@@ -60,8 +66,9 @@ static bool is_out_of_reach(const struct record *r, const struct kap_delivery_ev
 struct output_id record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev,
                                const struct record_context *context)
 {
-    if (context->is_single || (own->state == PACE_UNSURE && follows(r, ev, context->is_quiet)) ||
-        (own->state != PACE_IN_STEP && context->is_quiet && is_out_of_reach(r, ev, context->wall_ns)))
+    if (context->is_single || changes_at_the_same_time(r, ev) ||
+        (own->state == PACE_UNSURE && follows(r, ev, context->is_quiet)) ||
+        (context->is_quiet && is_out_of_reach(r, ev, context->wall_ns)))
         own->at = (struct output_id){ r->newest.time_ns, r->newest.n + 1 };
     if (!output_is_before(own->at, r->newest))
         own->state = PACE_IN_STEP;

@@ -66,7 +66,8 @@ struct record_context {
 
 /* Numbers the replica's next event. */
 struct output_id record_next(const struct record *r, struct pace *own, const struct kap_delivery_event *ev);
-/* After record_next() has returned an ID that the record has: raises it if the event is new all the same. */
+/* After record_next() has returned an ID that the record has, to a replica that is single or not in step. Raises the ID if the
+ * event is new all the same. */
 struct output_id record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev,
                                const struct record_context *context);
 

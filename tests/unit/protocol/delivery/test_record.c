@@ -54,7 +54,7 @@ static bool raises(struct record *r, struct pace *own, const struct record_conte
                              .message_ns = ev.batch_ns ? ev.batch_ns : ev.time_ns,
                              .level = ev.level,
                              .is_of_batch = ev.batch_ns != 0 };
-    if (record_has(r, &report))
+    if (record_has(r, &report) && own->state != PACE_IN_STEP)
         report.at = record_resume(r, own, &ev, context);
     if (record_has(r, &report))
         return false;
@@ -112,7 +112,7 @@ TEST(a_new_replica_may_continue_at_the_same_data_time)
     const struct kap_delivery_event ok = { .time_ns = 10, .after_ns = 9, .previous = 3 };
     assert_true(raises(&r, &donor, &busy, ok));
     assert_false(raises(&r, &behind, &busy, ok));
-    assert_true(raises(&r, &ahead, &busy, EVENT(.time_ns = 10, .after_ns = 10, .level = 3)));
+    assert_true(raises(&r, &ahead, &busy, EVENT(.time_ns = 10, .level = 3))); /* It has no state. */
 }
 
 TEST(a_task_that_starts_again_repeats_nothing)
