@@ -186,9 +186,7 @@ struct proposal {                   /* an event that a replica of this member ra
     struct kap_delivery_event ev; /* topic and ID belong to the form */
     struct report report;
     int64_t since;
-    uint64_t number; /* increasing */
     uint64_t serial; /* of its offer to the leader; 0: not offered */
-    uint32_t waits;  /* in the first proposal: the latest pass in which one of its source had to wait */
 };
 
 struct source { /* a series in one run of an alert node; there may be hundreds of thousands */
@@ -379,11 +377,9 @@ struct input {
 
 struct proposals {
     struct proposal *first, *last;
-    uint64_t number; /* of the latest one */
-    uint64_t urgent; /* those up to this number are offered without waiting */
-    uint64_t serial; /* of the latest offer */
-    uint32_t pass;   /* through all of them */
-    int64_t due_at;  /* of the next pass */
+    struct proposal *unsent; /* the first one that was not offered; NULL: none */
+    uint64_t serial;         /* of the latest offer */
+    int64_t due_at;          /* of the next pass through all of them */
     int64_t taken_at,
         taken_since; /* when the log last got one from another replica, and since when that one had waited */
     struct kap_spares spares;

@@ -10,10 +10,8 @@ void proposal_free(struct kap_delivery *d, struct proposal *p)
 {
     struct source *s = p->source;
     if (s->first == p) {
-        if ((s->first = p->next)) {
+        if ((s->first = p->next))
             s->first->last = p->last;
-            s->first->waits = p->waits;
-        }
     } else {
         struct proposal *before = s->first;
         while (before->next != p)
@@ -22,6 +20,8 @@ void proposal_free(struct kap_delivery *d, struct proposal *p)
         if (!p->next)
             s->first->last = before;
     }
+    if (d->proposals.unsent == p)
+        d->proposals.unsent = p->newer;
     *(p->older ? &p->older->newer : &d->proposals.first) = p->newer;
     *(p->newer ? &p->newer->older : &d->proposals.last) = p->older;
     if (p->ev.form)
@@ -37,7 +37,7 @@ static bool is_due(const struct kap_delivery *d, const struct proposal *p)
     const enum reporter reporter = p->source->own.reporter;
     if (p->report.derived)
         return false;
-    if (d->view.leaving || p->number <= d->proposals.urgent || reporter == BY_THIS_MEMBER)
+    if (d->view.leaving || reporter == BY_THIS_MEMBER)
         return true;
     const int64_t wait_ns = KAP_MIN(reporter == BY_LEADER ? LEADER_LAGS_NS : OFFER_AFTER_NS, d->config.delay_ns);
     /* A replica that keeps raising earlier events is only behind. Offers would give its member even more work. */
@@ -62,6 +62,18 @@ static void offer(struct kap_delivery *d, struct proposal *p)
     d->stats.offered++;
 }
 
+/* Events are offered in the order in which they were raised, as several sources may share an event ID. */
+static void offer_through(struct kap_delivery *d, const struct proposal *last)
+{
+    for (struct proposal *p; (p = d->proposals.unsent) && view_leader(d);) {
+        d->proposals.unsent = p->newer;
+        if (!p->report.derived)
+            offer(d, p);
+        if (p == last)
+            return;
+    }
+}
+
 static void accept(struct kap_delivery *d, struct proposal *p)
 {
     struct kap_delivery_event ev = p->ev;
@@ -79,7 +91,7 @@ static bool is_old(const struct kap_delivery *d, const struct proposal *p)
     return p == s->first ? source_knows(d, s, &p->ev, &p->report) : record_has(&s->record, &p->report);
 }
 
-/* False: it waits, and so do the later ones of its source. */
+/* False: it stays. */
 static bool settle(struct kap_delivery *d, struct proposal *p)
 {
     if (is_old(d, p)) {
@@ -87,21 +99,18 @@ static bool settle(struct kap_delivery *d, struct proposal *p)
         proposal_free(d, p);
     } else if (d->view.role == LEADS) {
         accept(d, p);
-    } else if (!p->serial) {
-        if (!view_leader(d) || !is_due(d, p))
-            return false;
-        offer(d, p);
+    } else {
+        if (!p->serial && is_due(d, p))
+            offer_through(d, p);
+        return false;
     }
     return true;
 }
 
 void proposals_settle(struct kap_delivery *d, struct source *s)
 {
-    for (struct proposal *p = s->first, *next; p; p = next) {
-        next = p->next;
-        if (!settle(d, p))
-            return;
-    }
+    while (s->first && settle(d, s->first))
+        continue;
 }
 
 void proposal_new(struct kap_delivery *d, struct source *s, const struct kap_delivery_event *ev,
@@ -113,12 +122,7 @@ void proposal_new(struct kap_delivery *d, struct source *s, const struct kap_del
         return;
     }
     struct proposal *p = kap_spares_take(&d->proposals.spares, sizeof *p);
-    *p = (struct proposal){ .source = s,
-                            .ev = *ev,
-                            .report = *report,
-                            .since = d->now,
-                            .number = ++d->proposals.number,
-                            .older = d->proposals.last };
+    *p = (struct proposal){ .source = s, .ev = *ev, .report = *report, .since = d->now, .older = d->proposals.last };
     p->ev.key = event_key(ev);
     if (s->first)
         s->first->last->next = p;
@@ -127,21 +131,24 @@ void proposal_new(struct kap_delivery *d, struct source *s, const struct kap_del
     s->first->last = p;
     *(d->proposals.last ? &d->proposals.last->newer : &d->proposals.first) = p;
     d->proposals.last = p;
+    if (!d->proposals.unsent)
+        d->proposals.unsent = p;
     d->stats.proposals++;
-    proposals_settle(d, s);
+    (void)settle(d, p);
 }
 
 void proposals_flush(struct kap_delivery *d)
 {
-    d->proposals.urgent = d->proposals.number;
     d->proposals.due_at = d->now;
     proposals_tick(d);
+    offer_through(d, NULL);
 }
 
 void proposals_again(struct kap_delivery *d)
 {
     for (struct proposal *p = d->proposals.first; p; p = p->newer)
         p->serial = 0;
+    d->proposals.unsent = d->proposals.first;
     proposals_flush(d);
 }
 
@@ -150,13 +157,9 @@ void proposals_tick(struct kap_delivery *d)
     if (d->now < d->proposals.due_at || !d->proposals.first)
         return;
     d->proposals.due_at = d->now + OFFER_AFTER_NS;
-    /* In the order in which they were raised: several sources may share an event ID. */
-    d->proposals.pass++;
     for (struct proposal *p = d->proposals.first, *next; p; p = next) {
-        struct source *s = p->source;
         next = p->newer;
-        if (s->first->waits != d->proposals.pass && !settle(d, p))
-            s->first->waits = d->proposals.pass;
+        (void)settle(d, p);
     }
 }
 
