@@ -364,6 +364,17 @@ bool kap_event_packed_run(struct kap_str data, struct kap_str *ret)
     return !r.bad && version != 0 && version <= EVENT_VERSION_QUIET;
 }
 
+uint64_t kap_event_packed_sequence(struct kap_str data)
+{
+    struct kap_reader r = { .in = data };
+    (void)kap_get_byte(&r, "version");
+    for (int i = 0; i < 10; i++) /* as in get_head() */
+        (void)kap_get_bytes(&r, "text");
+    for (int i = 0; i < 3; i++)
+        (void)kap_get_u64(&r, "number");
+    return kap_get_u64(&r, "sequence");
+}
+
 void kap_event_source(const struct kap_event *ev, uint64_t ret[2])
 {
     const struct kap_str parts[] = { ev->topic, ev->task, ev->node, ev->run, ev->id, ev->name };

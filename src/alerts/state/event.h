@@ -21,6 +21,9 @@ struct kap_event_state {
     int64_t time_ns;
     int64_t duration_ns;
     struct kap_str message, details; /* "" if the caller gave no arena for copies */
+    /* Only from kap_topics_restore(): */
+    bool is_of_run;    /* the run that asks has raised it */
+    int64_t raised_ns; /* its kap_event.sequence */
 };
 
 /* What an alert node looks up when a group receives the first message of an event ID. */
@@ -42,7 +45,8 @@ struct kap_event {
     int64_t time_ns;
     enum kap_level level;
     uint32_t nth;
-    uint64_t sequence;          /* order in the replica that raised it */
+    /* Its order in the replica that raised it. In a cluster it is the cluster's clock at that entry. 0: no node has raised it. */
+    uint64_t sequence;
     const struct kap_sym *rule; /* of its alert node (alerts/state/rule.h); NULL: not known. Not in the binary form */
     /* See struct kap_delivery_event for these three. They are not in the binary form. */
     int64_t batch_ns, after_ns;
@@ -126,6 +130,7 @@ enum kap_status kap_event_decode(struct kap_str data, struct kap_event **ret, st
  * the data. */
 bool kap_event_packed_topic(struct kap_str data, struct kap_str *ret);
 bool kap_event_packed_run(struct kap_str data, struct kap_str *ret);
+uint64_t kap_event_packed_sequence(struct kap_str data); /* 0: it cannot be read */
 /* Whether it was raised by an alert node of that task, for that group. */
 bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_of *who);
 

@@ -39,19 +39,23 @@ static struct place find_renumbered(struct kap_topics *ts, const struct kap_aler
     return (struct place){ 0 };
 }
 
-static struct kap_event_state state_at(struct kap_topics *ts, struct place at)
+static struct kap_event_state state_at(struct kap_topics *ts, struct place at, struct kap_str run)
 {
     struct kap_event_state ret = kap_state_view(at.state, NULL);
+    struct kap_str its_run;
     const struct kap_occurrence *o = at.state->occurrence;
     if (at.source) {
         ret.level = at.source->level;
         ret.time_ns = at.source->time_ns;
     }
+    const struct kap_str packed = kap_state_event(ts, at.topic, at.state);
+    ret.is_of_run = kap_event_packed_run(packed, &its_run) && kap_str_eq(its_run, run);
+    ret.raised_ns = (int64_t)kap_event_packed_sequence(packed);
     if (ret.level == KAP_LEVEL_OK || !o)
         return ret;
-    struct kap_event *ev = at.source ? kap_source_event(ts, o, at.source)
-                                     : kap_row_event(o, kap_state_event(ts, at.topic, at.state));
+    struct kap_event *ev = at.source ? kap_source_event(ts, o, at.source) : kap_row_event(o, packed);
     ret.duration_ns = ev ? ev->duration_ns : 0;
+    ret.raised_ns = ev ? (int64_t)ev->sequence : 0;
     kap_event_unref(ev);
     return ret;
 }
@@ -77,7 +81,7 @@ bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, s
     if (!found.state && key)
         found = find_renumbered(ts, who, key);
     if (found.state)
-        *ret = state_at(ts, found);
+        *ret = state_at(ts, found, who->run);
     *ret_continues = key && (has_earlier_rows(ts, who, key) || (found.source && who->anonymous.n && !own.state));
     kap_unlock(&ts->lock);
     return found.state;

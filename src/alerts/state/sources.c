@@ -205,7 +205,7 @@ static void raise_end(struct kap_topics *ts, const struct kap_occurrence *o, str
     ev->time_ns = KAP_MAX(kap_clock_wall(ts->opts.clock), KAP_MIN(last_ns, INT64_MAX - 1) + 1);
     if (__builtin_sub_overflow(ev->time_ns, open_ns, &ev->duration_ns))
         ev->duration_ns = INT64_MAX;
-    ev->nth = 0;
+    ev->sequence = ev->nth = 0;
     ev->is_forced = true;
     ev->quiet = !ev->recoverable && ev->task.n;
     ev->tells_changes = ev->replayed = false;

@@ -357,6 +357,8 @@ static void load_state(void *ctx, struct kap_str topic, struct kap_str id, uint6
     if (!kap_packed_row_event(blob, &event) || kap_event_decode(event, &ev, &err) != KAP_OK)
         return;
     struct kap_delivery_event latest = alerts_delivery_event(ev);
+    latest.derived |=
+        !ev->sequence; /* An end by the table has the time of the clock, which would make later points old. */
     latest.topic = topic;
     latest.id = id;
     kap_delivery_load_state(a->delivery, &latest, stamp, blob);

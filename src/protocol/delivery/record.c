@@ -60,7 +60,9 @@ static bool changes_at_the_same_time(const struct record *r, const struct kap_de
 /* A wrong clock has dated an earlier event, so no data would reach the highest time again. */
 static bool is_out_of_reach(const struct record *r, const struct kap_delivery_event *ev, int64_t wall_ns)
 {
-    return r->newest.time_ns > wall_ns + AHEAD_NS && ev->time_ns <= wall_ns + AHEAD_NS;
+    const int64_t ahead_ns = wall_ns + AHEAD_NS;
+    return r->newest.time_ns > ahead_ns && ev->time_ns <= ahead_ns &&
+           (ev->time_ns > r->message_ns || r->message_ns > ahead_ns);
 }
 
 struct output_id record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev,

@@ -65,6 +65,14 @@ void kap_engine_begin_order(struct kap_engine *e, void (*tick)(void *ctx), void 
     }
     e->ahead_ns = kap_engine_wall_ahead(e);
     e->is_ordered = true;
+    void *task;
+    kap_lock(&e->tasks_lock);
+    for (size_t i = 0; kap_map_next(e->tasks, &i, NULL, &task);) {
+        const struct kap_task *t = task;
+        if (t->state == KAP_TASK_RUNNING)
+            t->shard->has_replicas = true;
+    }
+    kap_unlock(&e->tasks_lock);
 }
 
 void kap_engine_end_order(struct kap_engine *e)

@@ -43,6 +43,8 @@ struct latest {
     uint64_t id; /* its hash and that of the group; 0: a free slot */
     int64_t time_ns, duration_ns;
     enum kap_level level;
+    bool is_of_run; /* these two as in struct kap_event_state */
+    int64_t raised_ns;
 };
 
 /* Data times of the messages of a group with several event IDs. */
@@ -120,6 +122,7 @@ struct alerted {
     size_t at;     /* index of the newest level */
     bool triggered, flapping;
     bool is_inherited;         /* the level is from the topic or a snapshot, and no message was judged since */
+    bool is_adopted;           /* its latest event is from the topic, so the next message may be an earlier one */
     int64_t first_ns, last_ns; /* triggered */
     int64_t seen_ns;           /* data time of the latest message */
     uint32_t ends;             /* state.ends when its level was compared with the topic */

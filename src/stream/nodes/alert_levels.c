@@ -149,7 +149,7 @@ struct alerted *alert_alerted_of(struct kap_node *n, const struct state *s, stru
 void alert_forget_if_over(struct kap_node *n, const struct state *s, struct group *g)
 {
     if (g->is != ALERTED || s->cfg->use_flapping || alert_current_level(g) != KAP_LEVEL_OK ||
-        g->event_level != KAP_LEVEL_OK)
+        g->event_level != KAP_LEVEL_OK || g->alerted->is_adopted)
         return;
     struct alerted *a = g->alerted;
     g->last_ns = a->last_ns;
@@ -204,7 +204,7 @@ void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_eve
         kap_node_charge(n, LATEST_SLOTS * (int64_t)sizeof *s->latest);
     }
     const uint64_t id = slot_of(ev->id, ev->group);
-    s->latest[(id >> 32) % LATEST_SLOTS] = (struct latest){ id, ev->time_ns, ev->duration_ns, ev->level };
+    s->latest[(id >> 32) % LATEST_SLOTS] = (struct latest){ id, ev->time_ns, ev->duration_ns, ev->level, true };
 }
 
 static struct kap_alert_of alert_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
@@ -229,15 +229,24 @@ static struct latest known_of(struct kap_node *n, const struct state *s, const s
     struct latest known = { .time_ns = INT64_MIN };
     struct kap_event_state st;
     if (sv->alert_restore && sv->alert_restore(sv->ctx, &who, &st))
-        known = (struct latest){ id, st.time_ns, st.duration_ns, st.level };
+        known = (struct latest){ id, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.raised_ns };
     const struct latest *latest = s->latest ? &s->latest[(id >> 32) % LATEST_SLOTS] : NULL;
     return latest && latest->id == id && latest->time_ns >= known.time_ns ? *latest : known;
+}
+
+/* Another replica has raised it for the present entry of the log, or for a later one. */
+static bool is_raised_since(const struct kap_node *n, const struct latest *known)
+{
+    return kap_node_has_replicas(n) && known->raised_ns >= kap_node_now(n);
 }
 
 bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
 {
     struct kap_str id;
-    return alert_event_id(n, s, sub, &id) && time_ns <= known_of(n, s, sub->group, id).time_ns;
+    if (!alert_event_id(n, s, sub, &id))
+        return false;
+    const struct latest known = known_of(n, s, sub->group, id);
+    return !known.is_of_run && time_ns <= known.time_ns && is_raised_since(n, &known);
 }
 
 bool alert_replays(const struct kap_node *n)
@@ -263,6 +272,18 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
     return true;
 }
 
+/* Another replica is ahead, and this one will compute its event itself. With that level an earlier message would be a recovery,
+ * and the history would count it twice. */
+static bool is_ahead(const struct kap_node *n, const struct state *s, const struct latest *known, int64_t time_ns)
+{
+    if (time_ns <= known->time_ns &&
+        (kap_node_continues_replica(n) || (s->cfg->use_flapping && kap_node_has_replicas(n))))
+        return true;
+    const bool began_before = known->time_ns >= time_ns &&
+                              (uint64_t)known->duration_ns > (uint64_t)known->time_ns - (uint64_t)time_ns;
+    return known->is_of_run && !began_before && is_raised_since(n, known);
+}
+
 /* The first message of an ID: its level is that of the topic. */
 bool alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                  struct kap_str id, int64_t time_ns)
@@ -270,9 +291,7 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     const struct latest known = known_of(n, s, kg, id);
     if (alert_replays(n) && time_ns <= known.time_ns)
         return false;
-    /* Other replicas are ahead, and this one will compute their event itself. The history must not count it twice. */
-    if ((kap_node_continues_replica(n) || (s->cfg->use_flapping && kap_node_has_replicas(n))) &&
-        time_ns <= known.time_ns)
+    if (is_ahead(n, s, &known, time_ns))
         return true;
     const int64_t last_ns = of->is == ALERTED ? of->alerted->last_ns : of->last_ns;
     if (of->restored ? known.time_ns <= last_ns : known.level == KAP_LEVEL_OK)
@@ -285,7 +304,7 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     /* The alert goes on, and so does its duration. If that is 0, it has ended and begun again since the snapshot. */
     if (known.duration_ns >= 0 && known.time_ns > INT64_MIN + known.duration_ns)
         g->first_ns = known.time_ns - known.duration_ns;
-    g->is_inherited = true;
+    g->is_inherited = g->is_adopted = true;
     of->event_level = known.level & 3U;
     alert_forget_if_over(n, s, of);
     return true;
@@ -307,7 +326,8 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
         return false;
     if (s->cfg->use_flapping && g->flapping && !(is_batch && is_ok)) /* the end of a batch's alert is always sent */
         return false;
-    v->after_ns = g->triggered ? g->last_ns : 0;
+    v->after_ns = g->triggered && !g->is_adopted ? g->last_ns : 0;
+    g->is_adopted = false;
     triggered(s, g, v->time_ns);
     v->duration_ns = g->last_ns - g->first_ns;
     of->event_level = v->level & 3U;
@@ -326,7 +346,7 @@ void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, con
     if (!alert_event_id(n, s, sub, &id))
         return;
     const struct latest known = known_of(n, s, sub->group, id);
-    if (known.level != KAP_LEVEL_OK || known.time_ns <= g->last_ns)
+    if (known.level != KAP_LEVEL_OK || known.time_ns <= g->last_ns || is_raised_since(n, &known))
         return;
     add_level(s, g, KAP_LEVEL_OK);
     of->event_level = KAP_LEVEL_OK;

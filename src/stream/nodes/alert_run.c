@@ -41,7 +41,7 @@ static bool continues_previous(const struct group *g, const struct kap_point *p)
     return g->is == ALERTED && g->alerted->seen_ns == p->time_ns;
 }
 
-/* Another replica has sent an event for this message or a later one. */
+/* A replica of the previous run has sent an event for this message or a later one. */
 static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
 {
     return kap_node_recovers(n) && !alert_replays(n) && alert_is_recorded(n, s, sub, time_ns);

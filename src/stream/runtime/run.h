@@ -103,12 +103,12 @@ struct kap_shard {
     bool follows; /* a node wants to know the steps of messages */
     bool watched; /* the present message is timed, followed or recovered */
     enum kap_recovery_phase recovery;
-    bool overlaps;          /* see kap_held.overlaps; of the first */
-    int64_t queried_ns;     /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */
-    unsigned answers;       /* of a batch task: those that it has had only a part of so far */
-    bool has_replicas;      /* see kap_node_has_replicas(); of the first */
-    bool continues_replica; /* see kap_node_continues_replica(); of the first */
-    bool silent;            /* errors are counted, and not logged */
+    bool overlaps;             /* see kap_held.overlaps; of the first */
+    int64_t queried_ns;        /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */
+    unsigned answers;          /* of a batch task: those that it has had only a part of so far */
+    _Atomic bool has_replicas; /* see kap_node_has_replicas(); of the first */
+    bool continues_replica;    /* see kap_node_continues_replica(); of the first */
+    bool silent;               /* errors are counted, and not logged */
     const struct kap_step *steps;             /* of the present message, while it is watched */
     struct kap_shard *first;                  /* the task's own shard: this one, or the one that this is a lane of */
     struct kap_lanes *lanes;                  /* of the first; NULL: the task has no others */

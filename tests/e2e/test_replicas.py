@@ -1,0 +1,82 @@
+#!/usr/bin/env python3
+"""Replicas that run at different speeds, or start again, send the alerts of a single server.
+
+usage: test_replicas.py DEBUG_BUILD [RELEASE_BUILD]
+"""
+import pathlib
+import signal
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import ROOT, Cluster, Sink, kill_together, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+CONFIG = f'''[udf.functions.average]
+  prog = "{sys.executable}"
+  args = ["-B", "{ROOT}/docs/examples/udf/moving_average.py"]
+  timeout = "30s"
+'''
+START = 1700000000
+
+
+class Replicas(unittest.TestCase):
+    def begin(self, nodes=''):
+        """The task is older than the cluster."""
+        self.sink = Sink()
+        self.addCleanup(self.sink.close)
+        self.cluster = self.enterContext(Cluster(BUILD, ('a', 'b'), CONFIG))
+        self.members = self.cluster.start().members
+        script = (f"stream|from().measurement('m').groupBy('host'){nodes}|alert().id('{{{{ index .Tags \"host\" }}}}')"
+                  f".crit(lambda: \"v\" > 0).stateChangesOnly().post('{self.sink.url}')")
+        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
+        self.cluster.join()
+        self.await_tasks()
+
+    def await_tasks(self):
+        wait_one_view(self.members)
+        wait_for('both run the task', lambda: all(m.running() == {'t'} for m in self.members), 30)
+
+    def sent(self, marker):
+        """All notifications but the markers, when each replica has raised its events."""
+        self.members[0].write(f'm,host=marker{marker} v=1 {START}', precision='s')
+        wait_for('the marker', lambda: any(d.event['id'] == f'marker{marker}' for d in self.sink.all()))
+        wait_settled(self.members)
+        return [(d.event['id'], d.event['level']) for d in self.sink.all() if not d.event['id'].startswith('marker')]
+
+    def test_a_replica_that_lags_sends_no_recovery_for_a_new_host(self):
+        self.begin()
+        hosts = [f'h{n:03}' for n in range(200)]
+        leader, follower = self.members
+        follower.process.send_signal(signal.SIGSTOP)  # It then reads the points together with the leader's events.
+        leader.write(''.join(f'm,host={host},cpu=0 v=0 {START}\nm,host={host},cpu=1 v=1 {START - 1}\n' for host in hosts), precision='s')
+        follower.process.send_signal(signal.SIGCONT)
+        self.assertEqual(sorted(self.sent(1)), [(host, 'CRITICAL') for host in hosts])
+
+    def test_a_function_that_reads_its_points_again_repeats_no_alert(self):
+        self.begin("@average().field('v').size(1).as('v')")
+        self.members[0].write(''.join(f'm,host=h v={n % 2} {START + n}\n' for n in range(6)), precision='s')
+        expected = [('h', level) for level in ('CRITICAL', 'OK', 'CRITICAL', 'OK', 'CRITICAL')]
+        self.assertEqual(self.sent(1), expected)
+        wait_stored(self.members)
+        kill_together(self.members)
+        self.cluster.start()
+        self.await_tasks()
+        self.assertEqual(self.sent(2), expected)
+
+    def test_an_alert_that_was_ended_before_a_restart_fires_again(self):
+        self.begin()
+        self.members[0].write(f'm,host=h v=1 {START}', precision='s')
+        self.sent(1)
+        self.members[0].client('kapacitor', 'alerts', 'end', 'main:t:alert2/h')
+        wait_for('the end', lambda: any(d.event['level'] == 'OK' for d in self.sink.all()))
+        for member in self.members:
+            member.stop()
+        self.cluster.start()
+        self.await_tasks()
+        self.members[0].write(f'm,host=h v=1 {START + 1}', precision='s')
+        self.assertEqual(self.sent(2), [('h', 'CRITICAL'), ('h', 'OK'), ('h', 'CRITICAL')])
+
+
+if __name__ == '__main__':
+    unittest.main(argv=[sys.argv[0], '-v'])
