@@ -203,22 +203,21 @@ static void batch_done(struct batch *b)
 void catalog_push(struct kap_catalog *c, const struct entry *e)
 {
     KAP_AUTO_FREE ProtobufCBinaryData *also_to = KAP_ARRAY(ProtobufCBinaryData, c->npeers + 1);
-    const struct peer *before = NULL;
-    size_t n = 0;
+    size_t n = 0, before = 0;
     for (size_t i = 0; i < c->npeers; i++) {
         if (c->peers[i]->listed && c->peers[i]->linked)
-            before = c->peers[i];
+            before = i;
         else if (c->peers[i]->listed)
             also_to[n++] = kap_pb(kap_str(c->peers[i]->id));
     }
-    for (size_t i = 0; i < c->npeers && before; i++) {
+    for (size_t i = 0; i < c->npeers; i++) {
         struct peer *p = c->peers[i];
         if (!p->listed || !p->linked)
             continue;
         struct batch b = { .c = c, .to = p, .what = BATCH_ENTRIES, .also_to = also_to, .nalso_to = n };
-        if (e->e.kind == KAP_CATALOG_TASK && before != p)
-            also_to[b.nalso_to++] = kap_pb(kap_str(before->id));
-        before = p;
+        if (e->e.kind == KAP_CATALOG_TASK && before != i)
+            also_to[b.nalso_to++] = kap_pb(kap_str(c->peers[before]->id));
+        before = i;
         batch_add(&b, &e->e);
         batch_done(&b);
         peer_compare_at(p, catalog_now(c) + RETRY_NS);
