@@ -81,10 +81,10 @@ class Stage:
         self.rank: dict[str, Member] = {}  # by RANKS
         self.splits: list[tuple[float, float]] = []  # when members were parted
         self.outages: list[tuple[float, float]] = []  # when none was well
-        self.ended_apart: set[str] = set()  # members that are down, and have ended while members were parted
-        self.returns: list[float] = []  # when such a member was started
+        self.ended_apart: set[str] = set()  # members that were stopped, killed or frozen while members were parted
+        self.returns: list[float] = []  # when such a member was started or thawed
         self.away_since: dict[str, float] = {}
-        self.absences: list[tuple[float, float]] = []  # when a member was down or frozen
+        self.absences: list[tuple[str, float, float]] = []  # when a member was down or frozen
         self.split_at = self.out_at = 0.0
         self.late = 0.0  # the longest time for which this process waited for a processor
         threading.Thread(target=self.feel_load, daemon=True).start()
@@ -92,15 +92,15 @@ class Stage:
     def step(self, what: str, *args: object) -> None:
         self.check_alive()
         struck, args = time.monotonic(), [self.rank.get(arg, arg) for arg in args]
-        if what in ('stop', 'kill') and self.split_at:
+        if what in ('stop', 'kill', 'freeze') and self.split_at:
             self.ended_apart.add(args[0].name)
-        if what == 'start' and args[0].name in self.ended_apart:
+        if what in ('start', 'thaw') and args[0].name in self.ended_apart:
             self.ended_apart.remove(args[0].name)
             self.returns.append(struck)
         if what in ('stop', 'kill', 'freeze'):
             self.away_since[args[0].name] = struck
         if what in ('start', 'thaw'):
-            self.absences.append((self.away_since.pop(args[0].name, struck), struck))
+            self.absences.append((args[0].name, self.away_since.pop(args[0].name, struck), struck))
         if hasattr(self, what):
             getattr(self, what)(*args)
         else:
@@ -109,7 +109,11 @@ class Stage:
 
     def times_apart(self) -> list[tuple[float, float]]:
         """A member that returns into a partition does not learn what the others have sent during its absence."""
-        return [(min([begin] + [left for left, back in self.absences if begin - 1 < back < end]), end) for begin, end in self.splits]
+        return [(min([begin] + [left for _, left, until in self.returned_apart() if until == end]), end) for begin, end in self.splits]
+
+    def returned_apart(self) -> list[tuple[str, float, float]]:
+        """The members that have returned into a partition, each with the begin of its absence and the end of the partition."""
+        return [(name, left, end) for name, left, back in self.absences for begin, end in self.splits if begin - 1 < back < end]
 
     def check_alive(self) -> None:
         for member in self.cluster.everyone:

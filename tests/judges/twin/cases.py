@@ -2,10 +2,10 @@
 from dataclasses import dataclass, fields
 from random import Random
 
-from faults import RANKS, Fault, choose, steps_of
+from faults import RANKS, choose, steps_of
 
 KINDS = ('kill', 'stop', 'freeze', 'dark', 'deafen', 'split', 'part', 'roll', 'all', 'unfed')
-TRAITS = ('redundancy', 'balancer', 'subscription', 'fill', 'skew', 'delay', 'restart-apart')
+TRAITS = ('redundancy', 'balancer', 'subscription', 'fill', 'skew', 'delay')
 INSTEAD = {'fill': 'unfed', 'free': 'fed'}      # no disk gets full here
 LAST = 60       # the tick by which all faults are over
 
@@ -32,11 +32,6 @@ class Case:
         return [[float(word) if word[0].isdigit() else word for word in step] for step in steps]
 
 
-def restarts_apart(fault: Fault, faults: list[Fault]) -> bool:
-    """A member starts during a partition, or too shortly before it to get the points that it has missed."""
-    return fault.kind in ('kill', 'stop') and any(cut.kind in ('deafen', 'split', 'part') and cut.begin - 1 < fault.end < cut.end for cut in faults)
-
-
 def random_case(seed: int, without: set[str]) -> Case:
     random = Random(seed)
     members = random.choice((2, 3, 3, 5))
@@ -44,10 +39,7 @@ def random_case(seed: int, without: set[str]) -> Case:
     redundancy = random.choice((0, 0, 1, 2) if members > 2 else (0, 0, 0, 1)) * ('redundancy' not in without)
     spare = max(1, (members - 1) // 2) if feed == 'balancer' else (redundancy or members) - 1 or 1
     kinds = {'fill' if kind == 'unfed' else kind for kind in KINDS if kind not in without}
-    faults = choose(random, RANKS[:members], feed, LAST, random.randint(1, 4), spare, kinds)
-    if feed == 'subscription' and 'restart-apart' in without:
-        faults = [fault for fault in faults if not restarts_apart(fault, faults)]
-    steps = steps_of(faults)
+    steps = steps_of(choose(random, RANKS[:members], feed, LAST, random.randint(1, 4), spare, kinds))
     traits = {'skew': random.choice((0, 0, 3)), 'delay': random.choice((0, 0, 20)), 'fill': random.choice((0, 1, 1))}
     return Case(members, redundancy, feed, '; '.join(' '.join(INSTEAD.get(word, str(word)) for word in step) for step in steps),
                 data=seed, **{name: 0 if name in without else value for name, value in traits.items()})
