@@ -147,8 +147,11 @@ def proc_cpu(pid):
     if not text:
         return 0.0
     rest = text[text.rindex(')') + 2:].split()
-    # utime, stime and what waited-for children used
-    return sum(int(x) for x in rest[11:15]) / TICK
+    # A run takes only some ticks of the kernel, so the process's own time is read from its clock (clock_getcpuclockid).
+    try:
+        return time.clock_gettime(~pid << 3 | 2) + sum(int(x) for x in rest[13:15]) / TICK  # with waited-for children
+    except OSError:
+        return 0.0
 
 
 def threads_cpu(pid):
