@@ -9,6 +9,8 @@
 
 /* Less work than this is not worth waking others. */
 #define WORTH_NS INT64_C(500000)
+/* Sorting a point into its lane and merging its output take about 100 ns, and no other worker helps with that. */
+#define WORTH_POINT_NS 250
 /* Room for more entries and fields than this is given back after a batch. */
 enum { ENTRIES_KEPT = 16384 };
 #define FIELDS_KEPT (4u << 20)
@@ -389,7 +391,8 @@ static int64_t point_ns(const struct kap_lanes *ls)
 
 bool kap_lanes_worth(const struct kap_lanes *ls, size_t points)
 {
-    return point_ns(ls) * (int64_t)points >= WORTH_NS;
+    const int64_t ns = point_ns(ls);
+    return ns >= WORTH_POINT_NS && ns * (int64_t)points >= WORTH_NS;
 }
 
 static void forget_entries(struct kap_lanes *ls)
