@@ -16,7 +16,7 @@ static inline void *state_of(struct kap_node *n, struct kap_group *g)
     if (g->index >= n->nby_index || !n->by_index[g->index] || n->shard->saving)
         return kap_node_group_state(n, g);
     struct kap_group_state *gs = n->by_index[g->index];
-    gs->silence = 0;
+    n->silences[g->index] = 0;
     return n->run->group_size ? gs->data : NULL;
 }
 

@@ -143,6 +143,7 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
         uint32_t cap = n->nby_index;
         KAP_GROW(n->by_index, cap, g->index + 1);
         memset((void *)(n->by_index + n->nby_index), 0, (cap - n->nby_index) * sizeof *n->by_index);
+        n->silences = kap_realloc(n->silences, cap);
         n->nby_index = cap;
     }
     struct kap_group_state *gs = n->by_index[g->index];
@@ -162,7 +163,7 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
     }
     if (n->shard->saving)
         kap_saving_touch(n, gs);
-    gs->silence = 0;
+    n->silences[g->index] = 0;
     return n->run->group_size ? gs->data : NULL;
 }
 

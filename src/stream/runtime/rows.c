@@ -92,7 +92,7 @@ static void *state_in(const struct kap_node *n, const struct kap_group *g)
     struct kap_group_state *gs = g->index < n->nby_index ? n->by_index[g->index] : NULL;
     if (!gs)
         return NULL;
-    gs->silence = 0;
+    n->silences[g->index] = 0;
     return gs->data;
 }
 

@@ -135,6 +135,7 @@ static void close_node(struct kap_node *n)
         kap_free(timer);
     kap_map_free(n->timers);
     kap_free((void *)n->by_index);
+    kap_free(n->silences);
     kap_free(n->order);
     kap_free(n->out);
     kap_free(n->counters);

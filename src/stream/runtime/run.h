@@ -38,9 +38,8 @@ struct kap_out { /* one edge */
 
 struct kap_group_state {
     struct kap_group *group;
-    uint32_t order : 28;  /* place in kap_node.order */
-    uint32_t silence : 4; /* 0 after each message: see stream/runtime/silent_groups.h */
-    uint32_t saved;       /* number of the last save that has it, or that it came after */
+    uint32_t order; /* place in kap_node.order */
+    uint32_t saved; /* number of the last save that has it, or that it came after */
     _Alignas(8) char data[];
 };
 
@@ -74,6 +73,9 @@ struct kap_node {
     struct kap_out *out;
     uint32_t nout, nby_index;
     struct kap_group_state **by_index; /* groups with state, by index of the group */
+    /* By the same index; 0 after each message: see stream/runtime/silent_groups.h. In the states it would cost each message a
+     * cache miss. */
+    uint8_t *silences;
     const struct kap_capture *capture;
     struct kap_watch *watch; /* stats nodes that count what it emits; may be NULL */
     bool grouped, opened;

@@ -11,12 +11,12 @@ enum use { UNUSED, SILENT, ACTIVE }; /* of a group; the highest one of all nodes
 static void age(struct kap_node *n, int64_t steps, uint8_t *uses)
 {
     for (uint32_t i = 0; i < n->norder; i++) {
-        struct kap_group_state *gs = kap_node_at(n, i);
+        const struct kap_group_state *gs = kap_node_at(n, i);
         if (!gs)
             continue;
-        gs->silence = (gs->silence ? (unsigned)KAP_MIN(gs->silence + steps, KAP_SILENCE_STEPS + 1) : 1U) & 15U;
-        uint8_t *use = &uses[gs->group->index];
-        *use = KAP_MAX(*use, gs->silence > KAP_SILENCE_STEPS ? SILENT : ACTIVE);
+        uint8_t *silence = &n->silences[gs->group->index], *use = &uses[gs->group->index];
+        *silence = (uint8_t)(*silence ? KAP_MIN(*silence + steps, KAP_SILENCE_STEPS + 1) : 1);
+        *use = KAP_MAX(*use, *silence > KAP_SILENCE_STEPS ? SILENT : ACTIVE);
     }
 }
 
@@ -24,7 +24,7 @@ static void age(struct kap_node *n, int64_t steps, uint8_t *uses)
 static void delete_silent(struct kap_node *n, const uint8_t *uses, uint32_t limit)
 {
     for (uint32_t i = 0; i < limit && i < n->nby_index; i++)
-        if (uses[i] == SILENT && n->by_index[i] && n->by_index[i]->silence > KAP_SILENCE_STEPS)
+        if (uses[i] == SILENT && n->by_index[i] && n->silences[i] > KAP_SILENCE_STEPS)
             kap_shard_end_group(n->shard, n, n->by_index[i]->group);
 }
 
