@@ -13,7 +13,6 @@
 #define MISSED_NS (30 * KAP_S)
 #define NOBODY_NS (2 * KAP_S)
 #define RECENT_NS (2 * KAP_S)
-#define NEWER_NS (100 * KAP_MS)
 #define FILLED_NS (35 * KAP_S)
 #define LEAVE_NS (5 * KAP_S)
 #define LAST_WRITES_NS KAP_S
@@ -270,8 +269,7 @@ static bool is_alone(const struct node *n)
         if (!run->members[o->number].is_listed || !o->core)
             continue;
         const struct process *there = &o->input->run;
-        const bool is_first = there->state_ns > run->state_ns + NEWER_NS ||
-                              (run->state_ns <= there->state_ns + NEWER_NS && o < n);
+        const bool is_first = there->state_ns > run->state_ns || (there->state_ns == run->state_ns && o < n);
         if (!node_reaches(n, o) || there->is_stopped)
             all_heard = false;
         else if (waits_ns < (!there->seeking.since ? KAP_START_ABSENT_NS : is_first ? FILLED_NS : 0))

@@ -38,11 +38,11 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     kap_uuid donor;                /* "": none yet */
     bool has_next_donor;           /* a member that is in step is starting it */
     bool is_needless;              /* it is not placed here, and another member has a state that is as good */
-    bool yields;                /* another member is starting it, or seeks it too and has a newer state on its disk */
-    bool awaits_fill;           /* another member reads its past, or does so first */
-    int64_t awaited_ns;         /* when that was so for the last time; 0: never */
-    struct kap_buf state;       /* taken from the donor */
-    struct kap_point_set *read; /* the points that it has from filling; NULL: none */
+    bool yields;                   /* another member runs it, or is starting it */
+    bool awaits_fill;              /* another member reads its past, or does so first */
+    int64_t awaited_ns;            /* when that was so for the last time; 0: never */
+    struct kap_buf state;          /* taken from the donor */
+    struct kap_point_set *read;    /* the points that it has from filling; NULL: none */
 };
 
 struct transfer_head { /* see TaskPiece */

@@ -7,7 +7,6 @@
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
-#define NEWER_NS (100 * KAP_MS) /* states that were saved at the same time are as good */
 #define FILLED_NS (35 * KAP_S)  /* for a member that reads a task's past */
 #define KNOWN_NS (500 * KAP_MS) /* after which it is known who does */
 #define BEGINS_NS (2 * KAP_S)   /* in which a task that no longer waits begins to run */
@@ -289,12 +288,6 @@ static void begin_from_donor(struct kap_handover *h, struct seeker *s)
     kap_unlock(&h->lock);
 }
 
-/* Members that start together seek tasks that no member runs: the one that was stopped last goes first. */
-static bool has_newer_state(const struct kap_handover *h, const struct presence *there)
-{
-    return there->presence == KAP_TASK_SEEKING && there->state_ns > atomic_load(&h->state_ns) + NEWER_NS;
-}
-
 /* Of members that seek a task that none runs one begins it, and the others take its state: replicas would
  * differ otherwise. It is the one with the newest state, else the one that comes first for the task. This does not depend on
  * which members are known to be alive, as both may have just started. All members must find the same order, or each would wait
@@ -368,8 +361,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
         ++*nheard;
         for (size_t i = 0; i < n; i++) {
             compare_checkpoints(h, &placement, tasks[i], peers[p].id, &presences[i]);
-            tasks[i]->yields = tasks[i]->yields || presences[i].starts || presences[i].presence >= KAP_TASK_PRESENT ||
-                               has_newer_state(h, &presences[i]);
+            tasks[i]->yields |= presences[i].starts || presences[i].presence >= KAP_TASK_PRESENT;
             tasks[i]->awaits_fill = tasks[i]->awaits_fill || fills_first(h, tasks[i], peers[p].id, &presences[i]);
             note_known_calls(tasks[i], &presences[i]);
             tasks[i]->has_next_donor |= presences[i].starts && presences[i].in_step;
