@@ -19,6 +19,7 @@
 #define KAP_LINK_DOWN_NS (3 * KAP_KEEP_ALIVE_NS) /* its connection is closed */
 #define KAP_MOVE_NS (15 * KAP_S)                 /* its tasks run on other members by then */
 #define KAP_CUT_OFF_NS (60 * KAP_S)              /* its silence no longer means that this member may be cut off */
+#define KAP_RESPONSE_NS (5 * KAP_MINUTE)         /* the responses to its external calls are forgotten */
 
 /* ---- since the start of this member, for members that were not heard yet ---- */
 

@@ -214,8 +214,8 @@ class Recovery(unittest.TestCase):
         self.expect_count(6)
         self.assertEqual(len(sink.all()), 6)
 
-    def test_a_member_that_restarts_at_once_makes_the_requests_that_it_had_left(self):
-        """The second request is in progress at the kill, so it is repeated."""
+    def endpoint_that_hangs(self):
+        """Returns an endpoint whose second response waits for an event, the values that were posted to it, and that event."""
         posted, was_killed = [], threading.Event()
 
         def receive(request):
@@ -226,6 +226,11 @@ class Recovery(unittest.TestCase):
         endpoint = Endpoint(receive)
         self.addCleanup(endpoint.close)
         self.addCleanup(was_killed.set)
+        return endpoint, posted, was_killed
+
+    def test_a_member_that_restarts_at_once_makes_the_requests_that_it_had_left(self):
+        """The second request is in progress at the kill, so it is repeated."""
+        endpoint, posted, was_killed = self.endpoint_that_hangs()
         owner, other = self.make_with_one_replica(f"stream|from().measurement('m')|httpPost('{endpoint.url}').timeout(60s)")
         wait_one_view(self.members)
         other.write('m v=1 1\nm v=2 2\nm v=3 3', 'd', 'r', 's')
@@ -237,6 +242,19 @@ class Recovery(unittest.TestCase):
         owner.start()
         wait_for('the last request', lambda: 3 in posted, 30)
         self.assertEqual(posted, [1, 2, 2, 3])
+
+    def test_the_next_member_makes_up_for_a_task_that_was_far_behind(self):
+        (endpoint, posted, was_killed), sink = self.endpoint_that_hangs(), self.sink()
+        owner, other = self.make_with_one_replica(ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').timeout(60s)|alert()") % sink.url)
+        wait_one_view(self.members)
+        other.write('m,host=a v=1 1\nm,host=a v=0 2\nm,host=a v=3 3', 'd', 'r', 's')
+        wait_for('two requests', lambda: len(posted) == 2)
+        time.sleep(16)  # The task hangs for longer than a move takes.
+        other.write('m,host=a v=-1 4', 'd', 'r', 's')
+        owner.kill()
+        was_killed.set()
+        self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
+        self.assertEqual(posted, [1, 0, 0, 3, -1])
 
     def levels(self, sink, n):
         wait_for(f'{n} alerts', lambda: len(sink.all()) >= n, 20)

@@ -29,7 +29,7 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     bool has_copy;
     bool is_new_run;               /* it was enabled a moment ago, and has run nowhere */
     bool is_restart;               /* it seeks since this process has started */
-    int64_t calls_known_ns;        /* see struct kap_held */
+    int64_t outputs_known_ns;      /* see struct kap_held */
     struct kap_holding *held;      /* NULL: the task cannot start anyway */
     struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no input log */
     struct kap_recovery *moved;    /* see recover_moved(); NULL: there is none */

@@ -189,7 +189,7 @@ static struct kap_held held_after(const struct seeker *s, uint32_t mark)
 {
     return (struct kap_held){ .hold = s->held ? kap_holding_points(s->held) : NULL,
                               .since = mark,
-                              .calls_known_ns = s->calls_known_ns,
+                              .outputs_known_ns = s->outputs_known_ns,
                               .recovery = s->recovery };
 }
 
@@ -305,11 +305,10 @@ static bool fills_first(const struct kap_handover *h, const struct seeker *s, co
 }
 
 /* Members keep responses in memory, so the one that has run longest has the oldest ones. */
-static void note_known_calls(struct seeker *s, const struct presence *there)
+static void note_known_outputs(struct seeker *s, int64_t running_since_ns)
 {
-    if (there->in_step && there->running_since_ns &&
-        (!s->calls_known_ns || there->running_since_ns < s->calls_known_ns))
-        s->calls_known_ns = there->running_since_ns;
+    if (running_since_ns && (!s->outputs_known_ns || running_since_ns < s->outputs_known_ns))
+        s->outputs_known_ns = running_since_ns;
 }
 
 struct contender { /* a member that seeks a task */
@@ -350,6 +349,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
     for (size_t i = 0; i < n; i++) {
         tasks[i]->donor[0] = '\0';
         tasks[i]->yields = tasks[i]->awaits_fill = tasks[i]->has_next_donor = tasks[i]->is_needless = false;
+        note_known_outputs(tasks[i], h->opts.feed.first_position(h->opts.feed.ctx));
     }
     for (size_t p = 0; p < npeers; p++) {
         if (!peers[p].lives)
@@ -363,7 +363,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
             compare_checkpoints(h, &placement, tasks[i], peers[p].id, &presences[i]);
             tasks[i]->yields |= presences[i].starts || presences[i].presence >= KAP_TASK_PRESENT;
             tasks[i]->awaits_fill = tasks[i]->awaits_fill || fills_first(h, tasks[i], peers[p].id, &presences[i]);
-            note_known_calls(tasks[i], &presences[i]);
+            note_known_outputs(tasks[i], presences[i].in_step ? presences[i].running_since_ns : 0);
             tasks[i]->has_next_donor |= presences[i].starts && presences[i].in_step;
             if (presences[i].presence < KAP_TASK_PRESENT || !presences[i].in_step)
                 continue;

@@ -37,7 +37,7 @@ static void set_owner(struct kap_delivery *d, struct response *r, uint64_t owner
 static int64_t get_duration(struct reader *in)
 {
     const uint64_t ns = get_number(in);
-    return (int64_t)KAP_MIN(ns, (uint64_t)RESPONSE_NS);
+    return (int64_t)KAP_MIN(ns, (uint64_t)KAP_RESPONSE_NS);
 }
 
 void calls_on_owner(struct kap_delivery *d, struct reader *in)
@@ -263,7 +263,7 @@ void kap_delivery_begin_call(struct kap_delivery *d, struct kap_delivery_call *c
 {
     delivery_input(d);
     call->key = numbered_key(d, call);
-    call->most_ns = KAP_MIN(call->most_ns, RESPONSE_NS);
+    call->most_ns = KAP_MIN(call->most_ns, KAP_RESPONSE_NS);
     call->asks_at = d->now + (d->calls.made_latest ? 0 : YIELD_NS);
     call->next = d->calls.first;
     d->calls.first = call;

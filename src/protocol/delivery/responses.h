@@ -4,11 +4,10 @@
 #ifndef KAP_PROTOCOL_DELIVERY_RESPONSES_H
 #define KAP_PROTOCOL_DELIVERY_RESPONSES_H
 
-#include "base/duration.h"
 #include "base/table.h"
+#include "base/timeouts.h"
 #include "protocol/delivery/calls.h"
 
-#define RESPONSE_NS (5 * KAP_MINUTE)
 #define RESPONSE_DATA_NS KAP_MINUTE
 enum { RESPONSES_MAX = 1 << 18 };
 

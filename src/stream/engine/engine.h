@@ -65,8 +65,9 @@ struct kap_held {
     /* Replicas on other members have processed the first held points before they were replaced too. Alert nodes skip those
      * for which their topic has an event. */
     bool overlaps;
-    /* The cluster knows which requests were made for the points from this position on; 0: for none. */
-    int64_t calls_known_ns;
+    /* The cluster knows which alerts were raised and which requests were made for the points from this position on, so the task
+     * makes up for all others. 0: it knows that for no point. */
+    int64_t outputs_known_ns;
     int64_t after_ns; /* held entries of a cluster up to this position are left out; 0: none is */
     /* Points that the state has from InfluxDB. They may still arrive here, and do not count again: NULL: there are none. */
     struct kap_point_set *read;

@@ -13,6 +13,8 @@
 
 #define RECENT_NS (2 * KAP_S)     /* the events of points that arrived earlier were on the disk */
 #define READ_NS (10 * KAP_MINUTE) /* for older points it is not known whether they were read from InfluxDB */
+#define KNOWN_NS \
+    (KAP_RESPONSE_NS - KAP_MINUTE) /* the responses for older points may be forgotten before the task asks */
 #define PARSED_BYTES (128u << 20)
 
 struct record {
@@ -95,7 +97,7 @@ static void find_steps_back(struct kap_recovery *r)
     const size_t nseries = (size_t)r->last_series_id + 1;
     KAP_AUTO_FREE const struct kap_line_point **latest = KAP_ARRAY(const struct kap_line_point *, nseries);
     for (size_t k = 0; k < r->n; k++) {
-        for (size_t i = 0; is_within(r, k, KAP_MOVE_NS) && i < r->v[k].batch.n; i++) {
+        for (size_t i = 0; is_within(r, k, KNOWN_NS) && i < r->v[k].batch.n; i++) {
             const struct kap_line_point *p = &r->v[k].batch.points[i];
             const struct kap_line_point *before = latest[p->series_id];
             latest[p->series_id] = p;
@@ -111,11 +113,12 @@ static void find_steps_back(struct kap_recovery *r)
 static enum kap_recovery_phase phase_of(const struct kap_held *held, size_t k, size_t i)
 {
     const struct kap_recovery *r = held->recovery;
-    const bool is_overtaken = r->stepped_back && place_of(k, i) < r->stepped_back[r->v[k].batch.points[i].series_id];
-    const bool has_run_on = r->has_moved || (held->calls_known_ns && r->v[k].time_ns >= held->calls_known_ns);
-    if (!is_within(r, k, has_run_on ? KAP_MOVE_NS : RECENT_NS) || is_overtaken)
+    if (r->stepped_back && place_of(k, i) < r->stepped_back[r->v[k].batch.points[i].series_id])
         return KAP_RECOVERY_OLD;
-    return has_run_on ? KAP_RECOVERY_MOVED : KAP_RECOVERY_RECENT;
+    const bool are_outputs_known = held->outputs_known_ns && r->v[k].time_ns >= held->outputs_known_ns;
+    if ((are_outputs_known && is_within(r, k, KNOWN_NS)) || (r->has_moved && is_within(r, k, KAP_MOVE_NS)))
+        return KAP_RECOVERY_MOVED;
+    return is_within(r, k, RECENT_NS) ? KAP_RECOVERY_RECENT : KAP_RECOVERY_OLD;
 }
 
 size_t kap_recovery_finish(struct kap_recovery *r)

@@ -22,10 +22,10 @@ TEST(data_expire_before_their_response)
     const struct response *r = add(&all, 1, 10, 0);
     responses_expire(&all, RESPONSE_DATA_NS - 1);
     assert_int_equal(response_data(r).n, 10);
-    responses_expire(&all, RESPONSE_NS - 1);
+    responses_expire(&all, KAP_RESPONSE_NS - 1);
     assert_ptr_equal(responses_find(&all, key_of(1)), r);
     assert_int_equal(response_data(r).n, 0);
-    responses_expire(&all, RESPONSE_NS);
+    responses_expire(&all, KAP_RESPONSE_NS);
     assert_null(responses_find(&all, key_of(1)));
     responses_done(&all);
 }
