@@ -1,5 +1,5 @@
 /* All timeouts by which a member decides whether another one is slow, cut off or down. Gossip has its own, which are
- * those of SWIM (net/gossip/swim.c). base/liveness.h decides with them, and docs/internals/protocol.md shows them on one time line. */
+ * those of SWIM (net/gossip/swim.c). base/liveness.h decides with them, and docs/internals/protocol.md shows the main ones in order. */
 #ifndef KAP_BASE_TIMEOUTS_H
 #define KAP_BASE_TIMEOUTS_H
 
