@@ -13,6 +13,8 @@ from .status import Watch
 from .tasks import HANDLERS
 from .windows import miscounted
 
+REDIAL = 2  # seconds after a partition in which members connect again
+
 
 class Facts(NamedTuple):
     endpoint: Receiver
@@ -65,7 +67,7 @@ class Count:
                      for a in arrivals[:2])
         parted = any(begin - 0.2 < first.time < end + 1 for begin, end in self.splits)
         after = self.feed.offered.get(Point(first.id, first.seq + 1), math.inf)
-        renewed = any(first.time < end < arrivals[-1].time and after > end - 1 for _, end in self.splits)
+        renewed = any(first.time < end + REDIAL and end < arrivals[-1].time and after > max(end, first.time) - 1 for _, end in self.splits)
         return 1 + struck + parted + renewed
 
     def died_young(self, event: tuple[str, str, int]) -> bool:

@@ -57,6 +57,8 @@ class Both(Stage):
         self.url = f'http://{self.hub}'
         self.journal: list[tuple[float, str, str, str]] = []
         self.acted: list[float] = []
+        self.unfed_since: dict[str, float] = {}
+        self.unfed_times: list[tuple[str, float, float]] = []
         self.stalls: list[tuple[float, float]] = []     # when the one client of the cluster sent its points to no member that was well
 
     def receive(self, request: Request) -> Response:
@@ -156,10 +158,18 @@ class Both(Stage):
         sh(*self.network.at(member.name), 'nft', '-f', '-', input='table ip unfed { chain in { type filter hook input priority 0; '
            f'ip saddr {self.hub} tcp dport 9092 reject with tcp reset; }}; }}\n')
         member.trouble = FULL       # for Stage: not well, and not parted from the others
+        self.unfed_since[member.name] = time.monotonic()
 
     def fed(self, member: Member) -> None:
         sh(*self.network.at(member.name), 'nft', 'delete', 'table', 'ip', 'unfed')
         member.trouble = ''
+        self.unfed_times.append((member.name, self.unfed_since.pop(member.name), time.monotonic()))
+
+    def gaps(self) -> list[tuple[str, float, float]]:
+        """The members that lack points in a partition, each with the time of the first one and the end of the partition."""
+        unfed = [(name, max(since, begin), end) for name, since, until in self.unfed_times for begin, end in self.splits
+                 if since < end and begin < until]
+        return unfed + (self.returned_apart() if self.case.feed == 'subscription' else [])
 
     def wait_until(self, second: float) -> None:
         time.sleep(max(0.0, self.began + second - time.monotonic()))
@@ -197,7 +207,7 @@ class Both(Stage):
         return {'case': vars(self.case), 'epoch': self.epoch, 'journal': journal, 'lists': lists,
                 'strikes': {member.name: since(member.strikes) for member in self.everyone}, 'acted': since(self.acted),
                 'splits': [since(split) for split in self.times_apart()], 'outages': [since(outage) for outage in self.outages],
-                'gaps': [(name, *since(times)) for name, *times in self.returned_apart() if self.case.feed == 'subscription'],
+                'gaps': [(name, *since(times)) for name, *times in self.gaps()],
                 'returns': since(self.returns), 'stalls': [since(stall) for stall in self.stalls],
                 'ranks': {rank: member.name for rank, member in self.rank.items()}, 'late': self.late}
 
