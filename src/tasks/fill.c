@@ -208,6 +208,11 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
     return true;
 }
 
+bool kap_fill_has_lost_past(const struct kap_fill *f)
+{
+    return reach_after_reload(f->all->tasks, f->def, f->past.graph) > 0;
+}
+
 void kap_fill_recovered(struct kap_fill *f, int64_t position_ns)
 {
     f->past.recovered = KAP_STEAL(f->from.held.recovery); /* `from` keeps it until its release */

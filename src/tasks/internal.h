@@ -198,9 +198,10 @@ void kap_fills_free(struct kap_fills *all);           /* NULL is fine. Tasks hav
 struct kap_fill;
 bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct kap_graph *graph,
                     const struct kap_task_begin *from, struct kap_fill **ret);
-/* Under the change lock: the task seeks from now on, and kap_tasks_begin() starts it. `f` is taken. */
+bool kap_fill_has_lost_past(const struct kap_fill *f); /* Nodes that need the past have no state in the checkpoint. */
 /* The checkpoint has the points of the recovery now, up to this position. */
 void kap_fill_recovered(struct kap_fill *f, int64_t position_ns);
+/* Under the change lock: the task seeks from now on, and kap_tasks_begin() starts it. `f` is taken. */
 void kap_fill_queue(struct kap_fills *all, struct kap_fill *f);
 bool kap_fills_has(struct kap_fills *all, struct kap_str id); /* it waits for its past; NULL is fine */
 void kap_fill_drop(struct kap_fill *f);                       /* it is not wanted any more; NULL is fine */

@@ -106,7 +106,8 @@ static bool on_opened(void *ctx, struct kap_held *held)
 }
 
 /* Alert nodes do not see the points that fill a task. So the points of the input log come first, and the filling continues from a
- * new checkpoint. If that fails, the task gets them when it begins. */
+ * new checkpoint. If that fails, the task gets them when it begins. So it does if a window has lost its state in a change, as the
+ * new checkpoint would hide that. */
 static void recover_before_filling(struct start *s, const struct kap_task_options *opt, uint64_t fingerprint)
 {
     struct kap_tasks *t = s->tasks;
@@ -114,7 +115,7 @@ static void recover_before_filling(struct start *s, const struct kap_task_option
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error ignored;
     int64_t position_ns;
-    if (t->opt.checkpoints && !opt->snapshot_changed &&
+    if (t->opt.checkpoints && !(opt->snapshot_changed && kap_fill_has_lost_past(s->fill)) &&
         kap_engine_recover(t->opt.engine, opt, &state, &position_ns, &ignored) == KAP_OK &&
         kap_checkpoint_write(t->opt.checkpoints, opt->id, fingerprint, kap_buf_str(&state), position_ns, &temporary,
                              &ignored) == KAP_OK &&

@@ -254,6 +254,29 @@ def meanwhile(t):
     sink.close()
 
 
+def changed_meanwhile(t):
+    """The points that a task has missed in a crash raise their alerts, also if it starts with another script."""
+    now, sink = int(time.time()), Sink()
+    script = f"""stream|from().measurement('outage')|window().period(1m)|last('v').as('v')
+    |alert().message('first').crit(lambda: "v" > 50).stateChangesOnly().post('{sink.url}')"""
+    define(t.member, 'outage', script)
+    wait_filled(t.member, 'outage')
+    fed = time.time_ns()
+    t.feed([f'outage v=0 {now - 9}'])
+    wait_checkpoint(t.member, 'outage', fed)
+    expect('it is saved', t.member.request('PATCH', '/kapacitor/v1/tasks/outage', {'script': script.replace('first', 'second')})[0], 200)
+    t.member.get('/input/schema?db=d')  # waits for the log
+    t.member.kill()
+    t.feed([f'outage v=100 {now - 8}', f'outage v=0 {now - 7}'], member=False)
+    t.start()
+    t.feed([f'outage v=100 {now - 6}'])
+    wait_for('the last alert', lambda: any(d.event['time'] == time.strftime('%FT%TZ', time.gmtime(now - 6)) for d in sink.all()))
+    expect('the alerts of the outage', [(d.event['level'], d.event['message']) for d in sink.all()],
+           [('CRITICAL', 'second'), ('OK', 'second'), ('CRITICAL', 'second')])
+    t.member.request('DELETE', '/kapacitor/v1/tasks/outage')
+    sink.close()
+
+
 def closed(t):
     """Nothing leaves while a task is filled: a rule with every way out, and servers that count."""
     now, sink = int(time.time()), Sink()
@@ -518,8 +541,8 @@ def main():
         unavailable = Unavailable(folder)
         member.start()
         t = Test(influx, member)
-        for part in (counted, delayed, unflushed, subscribed, hourly, meanwhile, closed, learnt, releases, changed, partly, not_filled,
-                     replicas, one_reader):
+        for part in (counted, delayed, unflushed, subscribed, hourly, meanwhile, changed_meanwhile, closed, learnt, releases, changed,
+                     partly, not_filled, replicas, one_reader):
             part(t)
         unavailable.check()
     except Failed as failure:
