@@ -172,8 +172,10 @@ void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns)
     kap_lock(&log->lock);
     if (tick_ns > log->stats.tick_ns || log->stats.tick_ns > now_ns) { /* the clock may have been set back */
         log->stats.tick_ns = tick_ns;
-        continue_segment(log, KAP_MAX(now_ns, log->stats.last_ns));
-        put_entry(log, KAP_ENTRY_TICK, KAP_MAX(now_ns, log->stats.last_ns), tick, KAP_STR(""));
+        /* Members compare the times of their latest entries. The tick is on the cluster's clock, as positions are. */
+        const int64_t time_ns = KAP_MAX(tick_ns, log->stats.last_ns);
+        continue_segment(log, time_ns);
+        put_entry(log, KAP_ENTRY_TICK, time_ns, tick, KAP_STR(""));
     }
     unlock_and_wake(log);
 }
