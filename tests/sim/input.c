@@ -388,6 +388,46 @@ static void a_restarted_member_joins_through_a_third_one(void **state)
     }
 }
 
+/* The member that is killed last has writes that the others lack. It is also started last. */
+static void all_are_killed_and_started_in_turn(void **state)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct members *m = balanced(seed, 3);
+        members_run(m, 3 * KAP_S);
+        for (int i = 0; i < 3; i++) {
+            members_kill(m, (i + (int)seed) % 3);
+            members_run(m, 500 * KAP_MS);
+        }
+        for (int i = 0; i < 3; i++) {
+            members_start(m, (i + (int)seed) % 3);
+            members_run(m, KAP_S);
+        }
+        members_run(m, 5 * KAP_S);
+        judge(m, "all are killed and started in turn", 8 * KAP_S);
+    }
+}
+
+/* After a cut the connections recover one by one, and one direction may do so first. In every other run the member that the
+ * former leader does not hear is the next leader. */
+static void a_former_leader_hears_only_a_follower_of_the_next(void **state)
+{
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct members *m = balanced(seed, 3);
+        const int former = members_leader(m), unheard = (former + 1 + (int)seed % 2) % 3, heard = 3 - former - unheard;
+        members_run(m, 3 * KAP_S);
+        members_partition(m, 1U << former);
+        members_run(m, 3800 * KAP_MS);
+        members_partition(m, 0);
+        members_break(m, former, unheard, true);
+        members_break_one_way(m, former, heard);
+        members_run(m, 4 * KAP_S);
+        members_break(m, former, unheard, false);
+        members_break(m, former, heard, false);
+        members_run(m, 5 * KAP_S);
+        judge(m, "a former leader hears only a follower of the next", 8 * KAP_S);
+    }
+}
+
 /* In different parts of the world. */
 static void far_apart(void **state)
 {
@@ -573,6 +613,8 @@ int main(int argc, char **argv)
         TEST(the_side_with_the_data_continues),
         TEST(one_broken_connection),
         TEST(a_restarted_member_joins_through_a_third_one),
+        TEST(all_are_killed_and_started_in_turn),
+        TEST(a_former_leader_hears_only_a_follower_of_the_next),
         TEST(far_apart),
         TEST(each_member_answers_at_once),
         TEST(kept_and_sent_again),

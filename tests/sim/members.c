@@ -893,6 +893,12 @@ void members_break(struct members *m, int a, int b, bool broken)
     }
 }
 
+void members_break_one_way(struct members *m, int from, int to)
+{
+    sim_trace(m->sim, "%d does not reach %d", from, to);
+    m->broken[from][to] = true;
+}
+
 void members_lose(struct members *m, int percent)
 {
     sim_trace(m->sim, "%d %% of what goes between members is lost", percent);

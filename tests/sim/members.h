@@ -71,6 +71,7 @@ void members_freeze(struct members *m, int member, bool frozen);
 void members_cut(struct members *m, int member, bool dark);
 void members_partition(struct members *m, unsigned left);         /* between members only; 0: heals */
 void members_break(struct members *m, int a, int b, bool broken); /* the connection between two members */
+void members_break_one_way(struct members *m, int from, int to);  /* members_break() ends that */
 /* of the packets between members: the system sends them again, and later ones wait */
 void members_lose(struct members *m, int percent);
 /* messages of this time arrive at its end, all at once */

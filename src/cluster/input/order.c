@@ -314,6 +314,7 @@ enum kap_status kap_order_start(struct kap_order *o, struct kap_handover *handov
     const int64_t last_ns = o->opts.log ? kap_input_log_stats(o->opts.log).last_ns : 0;
     o->handover = handover;
     kap_delivery_set_reader(o->delivery, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, o });
+    kap_delivery_load_input(o->delivery, last_ns);
     set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNCOMMITTED_NS);
     o->runs = kap_thread_start(&o->thread, "cluster input", order_apply_all, o) == 0;
     return o->runs ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread of the cluster's input");

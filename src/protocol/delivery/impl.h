@@ -100,7 +100,8 @@ struct contact {                 /* what the messages of a member show */
         enum role role;
         uint64_t number, leader, index;
         size_t size;  /* members of its view that the leader hears */
-        uint64_t fed; /* see struct input */
+        uint64_t fed; /* these two: see struct input */
+        int64_t latest_ns;
         bool leaves, incomplete;
         bool awaits, is_full; /* it has writes that wait for their answer; see kap_delivery_set_full() */
     } status;
@@ -360,6 +361,7 @@ struct input {
     int64_t aged_at, looked_at;
     bool has_news;                 /* a message may let a write be appended or answered, so a tick is due */
     int64_t position_ns, clock_ns; /* of the latest entry */
+    int64_t latest_ns;             /* the position of the latest entry with points, also from before the start */
     int64_t ahead_ns, slewed_at;   /* see struct kap_delivery_entry */
     int64_t leader_ns; /* the cluster's clock when the leader sent the latest entry; 0: none has come in this view */
     uint64_t fed;      /* seconds in which the log got data */

@@ -65,6 +65,8 @@ static void read_entry(struct kap_delivery *d, uint64_t digest, struct kap_str b
         return;
     remember(d, digest);
     d->input.was_apart |= d->input.unsure_at && bytes.n;
+    if (bytes.n)
+        d->input.latest_ns = e.position_ns;
     d->input.reader.entry(d->input.reader.ctx, &e);
 }
 
@@ -128,6 +130,15 @@ static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, 
 
 /* ---- whether the leader adds entries ---- */
 
+/* After a cut a leader may hear a follower long before that one hears it, and before it hears the next leader. Its tasks would
+ * then run ahead without the writes of the others. So the follower has to answer, and must not have a later view. */
+static bool may_have_left(const struct kap_delivery *d, const struct peer *p)
+{
+    const struct status *s = &p->contact.status;
+    const bool has_later_view = s->role != OUTSIDE && s->leader != d->process && s->number > d->view.number;
+    return d->view.role == LEADS && (has_later_view || p->contact.answered_at < d->input.unsure_at);
+}
+
 /* A member that does not reach the others may have lost its network. Without their data its `deadman` nodes would raise
  * alerts, and afterwards its own data come late and in no order. */
 static void count_members(struct kap_delivery *d)
@@ -136,7 +147,7 @@ static void count_members(struct kap_delivery *d)
     for (size_t i = 0; i < d->npeers; i++) {
         struct peer *p = &d->peers[i];
         const bool is_heard = p->contact.process && d->now - p->contact.heard_at < KAP_SILENCE_NS;
-        const bool is_with_us = is_heard && view_has(d, p->contact.process);
+        const bool is_with_us = is_heard && view_has(d, p->contact.process) && !may_have_left(d, p);
         const bool has_no_view = liveness(d, p) == KAP_DOWN || p->contact.status.leaves ||
                                  (is_heard && p->contact.status.role == OUTSIDE);
         if (is_with_us || has_no_view)
@@ -550,6 +561,11 @@ void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns, bool ru
     d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns);
     d->input.clock_ns = kap_clock_wall(d->config.clock);
     d->input.ahead_ns = d->input.clock_ns - d->now;
+}
+
+void kap_delivery_load_input(struct kap_delivery *d, int64_t position_ns)
+{
+    d->input.latest_ns = position_ns;
 }
 
 int64_t kap_delivery_position(const struct kap_delivery *d)

@@ -48,6 +48,9 @@ void kap_delivery_set_reader(struct kap_delivery *d, const struct kap_delivery_r
 /* This member has had input up to that position outside of the log. Later entries have higher ones. If it runs
  * tasks, a member without any joins its view. */
 void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns, bool runs_tasks);
+/* After a start: the position of the latest points on this member's disk. Of members that start together, the one with the latest
+ * points leads. Otherwise newer writes would overtake those that only it has. */
+void kap_delivery_load_input(struct kap_delivery *d, int64_t position_ns);
 int64_t kap_delivery_position(const struct kap_delivery *d);
 
 void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w);

@@ -102,6 +102,7 @@ static void put_head(const struct kap_delivery *d, const struct peer *p, uint64_
     put_number(b, d->lead.stable);
     put_number(b, d->input.committed);
     put_number(b, d->input.fed);
+    put_signed(b, d->view.role == OUTSIDE ? d->input.latest_ns : 0);
     put_number(b, view_size(d));
     put_number(b, (uint64_t)d->now);
     put_number(b, p->contact.clock);
@@ -262,6 +263,7 @@ static bool get_head(struct reader *r, struct head *h)
     h->stable = get_number(r);
     h->committed = get_number(r);
     h->status.fed = get_number(r);
+    h->status.latest_ns = get_signed(r);
     h->status.awaits = h->flags & AWAITS;
     h->status.is_full = h->flags & IS_FULL;
     h->status.size = (size_t)get_number(r);

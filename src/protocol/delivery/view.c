@@ -368,14 +368,16 @@ static bool may_wait_for(const struct kap_delivery *d, const struct peer *p)
 {
     if (!p->listed || p->contact.status.leaves)
         return false;
-    if (liveness(d, p) == KAP_DOWN) /* it may have events to deliver that only it has, and may be starting as well */
-        return d->log.incomplete && d->now - d->started_at < KAP_START_LEAD_NS;
+    if (liveness(d, p) == KAP_DOWN) /* It may be starting as well, with events or points that only it has. */
+        return d->now - d->started_at < (d->log.incomplete ? KAP_START_LEAD_NS : d->input.latest_ns ? KAP_START_NS : 0);
     if (!is_fresh(d, p) || !p->contact.status.is_known) /* It states its role once it knows this process. */
         return d->now - d->view.changed_at < KAP_START_LEAD_NS;
     if (p->contact.status.role != OUTSIDE)
         return d->now - d->view.changed_at < 2 * KAP_START_LEAD_NS;
     if (p->contact.status.incomplete != d->log.incomplete)
         return d->log.incomplete;
+    if (p->contact.status.latest_ns != d->input.latest_ns)
+        return p->contact.status.latest_ns > d->input.latest_ns;
     return strcmp(p->id, d->config.self.p) < 0;
 }
 
