@@ -300,9 +300,20 @@ void kap_delivery_detach(struct kap_delivery *d)
 
 /* ---- time ---- */
 
+/* All members have answered as its followers since it began to listen, so there is no other view. */
+static bool has_heard_all(const struct kap_delivery *d)
+{
+    for (size_t i = 0; i < d->npeers; i++)
+        if (d->peers[i].listed && d->peers[i].contact.answered_at < d->listens_until - LISTEN_NS)
+            return false;
+    return d->view.role == LEADS;
+}
+
 void kap_delivery_tick(struct kap_delivery *d)
 {
     delivery_enter(d);
+    if (d->now < d->listens_until && has_heard_all(d))
+        d->listens_until = 0;
     link_tick(d);
     view_tick(d);
     input_tick(d);
