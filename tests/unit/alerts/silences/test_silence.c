@@ -99,6 +99,23 @@ static void matchers_and_start_time(void **state)
     kap_silences_free(all);
 }
 
+static void a_tag_with_the_name_of_a_label_has_a_prefix(void **state)
+{
+    struct kap_silence of_tag = silence(
+        "{\"duration\": \"1h\", \"matchers\": [{\"name\": \"tag.topic\", \"value\": \"orders\"}]}");
+    struct kap_silence of_label = silence(
+        "{\"duration\": \"1h\", \"matchers\": [{\"name\": \"topic\", \"value\": \"orders\"}]}");
+    const struct kap_tag tag = { kap_sym_c("topic"), KAP_STR("orders") };
+    const struct kap_event ev = {
+        .topic = KAP_STR("kafka"), .id = KAP_STR("i"), .task = KAP_STR("x"), .tags = kap_tags_new(&tag, 1)
+    };
+    assert_true(kap_silence_matches(&of_tag, &ev));
+    assert_false(kap_silence_matches(&of_label, &ev));
+    kap_tags_unref(ev.tags);
+    kap_silence_done(&of_label);
+    kap_silence_done(&of_tag);
+}
+
 /* A silence that matches all events without a tag would silence nearly all alerts. As in Alertmanager, at least one
  * matcher must not match "". */
 static void boundless_silences_are_rejected(void **state)
@@ -324,6 +341,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(round_trip),
         cmocka_unit_test(matchers_and_start_time),
+        cmocka_unit_test(a_tag_with_the_name_of_a_label_has_a_prefix),
         cmocka_unit_test(boundless_silences_are_rejected),
         cmocka_unit_test(errors_name_the_member),
         cmocka_unit_test(matches_until_it_expires),

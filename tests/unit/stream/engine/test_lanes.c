@@ -482,6 +482,19 @@ static void silent_groups_are_deleted(void **state)
     }
 }
 
+/* These nodes take their points in columns. */
+static void groups_with_points_are_never_deleted(void **state)
+{
+    struct kap_engine *e = make_aging(1, 48 * KAP_HOUR);
+    int64_t silent;
+    start(e, 0, "s|window().period(1000h).every(1000h)", KAP_STR(""));
+    for (int passed = 0; passed < 120; passed += 6) {
+        live(e, 0, 20, 6);
+        assert_int_equal(groups_of(e, 0, &silent), 20);
+    }
+    kap_engine_free(e);
+}
+
 static void a_task_whose_groups_only_grow_is_reported(void **state)
 {
     struct kap_engine *e = make_aging(2, 0);
@@ -514,6 +527,7 @@ int main(void)
         cmocka_unit_test(a_failing_task_stops_at_the_same_point),
         cmocka_unit_test(a_memory_budget_ends_the_task_alone),
         cmocka_unit_test(silent_groups_are_deleted),
+        cmocka_unit_test(groups_with_points_are_never_deleted),
         cmocka_unit_test(a_task_whose_groups_only_grow_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
