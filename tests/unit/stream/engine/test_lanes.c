@@ -482,12 +482,12 @@ static void silent_groups_are_deleted(void **state)
     }
 }
 
-/* These nodes take their points in columns. */
+/* This node takes its points in columns. */
 static void groups_with_points_are_never_deleted(void **state)
 {
     struct kap_engine *e = make_aging(1, 48 * KAP_HOUR);
     int64_t silent;
-    start(e, 0, "s|window().period(1000h).every(1000h)", KAP_STR(""));
+    start(e, 0, "s|derivative('v')", KAP_STR(""));
     for (int passed = 0; passed < 120; passed += 6) {
         live(e, 0, 20, 6);
         assert_int_equal(groups_of(e, 0, &silent), 20);
