@@ -161,8 +161,9 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     if (!kap_tasks_is_placed(t, def->id) && t->opt.gives && t->opt.gives(t->opt.placed_ctx, def->id))
         kap_tasks_set_presence(t, def->id, false, true);
     s->generation = kap_tasks_running(t, def->id).generation;
-    if (opt.replica_ns || opt.held.recovery || opt.filled_from_ns || changed)
-        kap_tasks_save_soon(t); /* the input log does not lead from its checkpoint to this state */
+    /* The input log does not lead from its checkpoint to this state, or a standby has the checkpoint of the previous run. */
+    if (opt.replica_ns || opt.held.recovery || opt.filled_from_ns || changed || def->reloading)
+        kap_tasks_save_soon(t);
     if (!t->opt.source_start)
         return KAP_OK;
     const struct kap_task_copy copy = { .graph = graph, .dbrps = def->dbrps, .ndbrps = def->ndbrps };

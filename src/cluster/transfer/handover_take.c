@@ -185,11 +185,12 @@ static void begin(struct kap_handover *h, struct seeker *s, const struct kap_tas
     s->started = kap_tasks_begin(h->tasks, kap_str(s->id), s->sought_ns, &owned);
 }
 
+/* The requests of an earlier run of the task have other keys. */
 static struct kap_held held_after(const struct seeker *s, uint32_t mark)
 {
     return (struct kap_held){ .hold = s->held ? kap_holding_points(s->held) : NULL,
                               .since = mark,
-                              .outputs_known_ns = s->outputs_known_ns,
+                              .outputs_known_ns = s->outputs_known_ns ? KAP_MAX(s->outputs_known_ns, s->run_ns) : 0,
                               .recovery = s->recovery };
 }
 
