@@ -156,6 +156,8 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_influxdb_keep(d->influxdb, d->config, d->data_dir);
     kap_daemon_services_init(&d->services, &kap_clock_system, d->root->hostname, &d->identity);
     d->services.api.console_url = kap_alerts_console_url(d->alerts);
+    const struct kap_config_alert *alert = kap_config_section(d->config, "alert");
+    d->services.api.alerts_are_stored = alert->persist_topics;
     const struct kap_standby_service_options standby = {
         .cluster = d->cluster, .peers = d->peers, .influxdb = d->influxdb, .clock = &kap_clock_system
     };

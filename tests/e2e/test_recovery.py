@@ -256,6 +256,48 @@ class Recovery(unittest.TestCase):
         self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
         self.assertEqual(posted, [1, 0, 0, 3, -1])
 
+    def test_the_next_member_makes_the_requests_before_a_late_point(self):
+        endpoint, posted, was_killed = self.endpoint_that_hangs()
+        owner, other = self.make_with_one_replica(f"stream|from().measurement('m')|httpPost('{endpoint.url}').timeout(60s)")
+        wait_one_view(self.members)
+        other.write('m v=1 1\nm v=2 2\nm v=3 9\nm v=4 4', 'd', 'r', 's')
+        wait_for('two requests', lambda: len(posted) == 2)
+        owner.write('marker v=1', 'unread', 'r')  # The other member has the first response when this is committed.
+        owner.kill()
+        was_killed.set()
+        wait_for('the last request', lambda: 4 in posted, 30)
+        self.assertEqual(posted, [1, 2, 2, 3, 4])
+
+    def test_a_crash_loses_no_alerts_of_a_task_that_was_behind(self):
+        (endpoint, posted, was_killed), sink = self.endpoint_that_hangs(), self.sink()
+        self.make(ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').timeout(60s)|alert()") % sink.url, names=('serverA',))
+        self.write(['m,host=a v=0 1', 'm,host=a v=1 2', 'm,host=a v=0 3'])
+        wait_for('two requests', lambda: len(posted) == 2)
+        time.sleep(2.5)  # The task hangs.
+        self.write(['m,host=a v=1 4'])
+        self.kill_all()
+        was_killed.set()
+        self.start_all()
+        self.write(['m,host=a v=0 5', 'm,host=marker v=1 5'])
+        wait_for('the marker', lambda: any(d.event['id'] == 'marker' for d in sink.all()))
+        wait_delivered(self.members)
+        self.assertEqual([d.event['level'] for d in sink.all() if d.event['id'] == 'a'], ['CRITICAL', 'OK'] * 2)
+
+    def await_copy(self, owner, other):
+        """Makes the task's member send a checkpoint to its standby."""
+        kept = other.stats('kapacitor_handover')['checkpoints_kept']
+        self.assertEqual(owner.request('PATCH', '/kapacitor/v1/tasks/t', {'reload': True})[0], 200)
+        wait_for('a checkpoint arrives', lambda: other.stats('kapacitor_handover')['checkpoints_kept'] > kept, 30)
+
+    def test_a_standby_forgets_a_task_that_is_disabled(self):
+        owner, other = self.make_with_one_replica(COUNT, '[task]\nsnapshot-interval = "1h"\n')
+        wait_one_view(self.members)
+        self.points(1, 5, [other])
+        self.expect_count(5, [owner])
+        self.await_copy(owner, other)
+        self.assertEqual(owner.request('PATCH', '/kapacitor/v1/tasks/t', {'status': 'disabled'})[0], 200)
+        wait_for('the copy is gone', lambda: not (other.folder / 'data/checkpoints/t.checkpoint').exists())
+
     def levels(self, sink, n):
         wait_for(f'{n} alerts', lambda: len(sink.all()) >= n, 20)
         return [(d.event['id'], d.event['level']) for d in sink.all()]

@@ -11,7 +11,7 @@
 
 #include <stdatomic.h>
 
-#define RECENT_NS (2 * KAP_S)     /* the events of points that arrived earlier were on the disk */
+#define RECENT_NS (2 * KAP_S)     /* a task that does not lag has stored the outputs of earlier points */
 #define READ_NS (10 * KAP_MINUTE) /* for older points it is not known whether they were read from InfluxDB */
 #define KNOWN_NS \
     (KAP_RESPONSE_NS - KAP_MINUTE) /* the responses for older points may be forgotten before the task asks */
@@ -113,12 +113,13 @@ static void find_steps_back(struct kap_recovery *r)
 static enum kap_recovery_phase phase_of(const struct kap_held *held, size_t k, size_t i)
 {
     const struct kap_recovery *r = held->recovery;
-    if (r->stepped_back && place_of(k, i) < r->stepped_back[r->v[k].batch.points[i].series_id])
-        return KAP_RECOVERY_OLD;
+    const bool is_overtaken = r->stepped_back && place_of(k, i) < r->stepped_back[r->v[k].batch.points[i].series_id];
     const bool are_outputs_known = held->outputs_known_ns && r->v[k].time_ns >= held->outputs_known_ns;
-    if ((are_outputs_known && is_within(r, k, KNOWN_NS)) || (r->has_moved && is_within(r, k, KAP_MOVE_NS)))
-        return KAP_RECOVERY_MOVED;
-    return is_within(r, k, RECENT_NS) ? KAP_RECOVERY_RECENT : KAP_RECOVERY_OLD;
+    if (!is_within(r, k, KNOWN_NS))
+        return KAP_RECOVERY_OLD;
+    if (are_outputs_known || (r->has_moved && is_within(r, k, KAP_MOVE_NS)))
+        return is_overtaken ? KAP_RECOVERY_OVERTAKEN : KAP_RECOVERY_MOVED;
+    return is_overtaken ? KAP_RECOVERY_OLD : is_within(r, k, RECENT_NS) ? KAP_RECOVERY_RECENT : KAP_RECOVERY_EARLIER;
 }
 
 size_t kap_recovery_finish(struct kap_recovery *r)

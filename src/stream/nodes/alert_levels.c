@@ -259,7 +259,8 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
 {
     const struct latest known = known_of(n, s, kg, ev->id);
     const bool is_recorded = ev->time_ns <= known.time_ns;
-    if (!is_recorded && n->shard->recovery >= KAP_RECOVERY_RECENT)
+    const bool are_stored = kap_node_services(n)->alerts_are_stored;
+    if (!is_recorded && n->shard->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
         return false;
     /* An old event that the topic lacks was lost. The next live message makes up for it. */
     of->event_level = (is_recorded ? ev->level : known.level) & 3U;

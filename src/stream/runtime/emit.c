@@ -34,8 +34,8 @@ static inline enum kap_on_past handling(const struct kap_node *n)
     const enum kap_recovery_phase phase = n->shard->recovery;
     if (phase == KAP_RECOVERY_NONE || (n->run->recovers && !n->shard->first->continues_replica))
         return KAP_PAST_RUNS;
-    const bool repeats = phase == KAP_RECOVERY_MOVED ? n->run->may_repeat
-                                                     : phase == KAP_RECOVERY_RECENT && n->run->is_idempotent;
+    const bool has_run_on = phase == KAP_RECOVERY_MOVED || phase == KAP_RECOVERY_OVERTAKEN;
+    const bool repeats = has_run_on ? n->run->may_repeat : phase == KAP_RECOVERY_RECENT && n->run->is_idempotent;
     return repeats ? KAP_PAST_RUNS : n->run->on_past;
 }
 

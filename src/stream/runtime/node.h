@@ -105,9 +105,13 @@ enum kap_on_past {
 /* After a restart a task processes points again that its checkpoint lacks: see stream/engine/recovery.h. */
 enum kap_recovery_phase {
     KAP_RECOVERY_NONE,
-    KAP_RECOVERY_OLD, /* nodes do what enum kap_on_past says; those with `recovers` run without output */
-    KAP_RECOVERY_RECENT, /* the outputs of these points may be lost: nodes with `recovers` or `is_idempotent` make up for them */
-    KAP_RECOVERY_MOVED, /* the same, in a cluster that has run on: nodes with `may_repeat` run too */
+    KAP_RECOVERY_OLD, /* Nodes do what enum kap_on_past says. Those with `recovers` run without output. */
+    /* The same, but nodes with `may_repeat` run. A late point of the series follows, in a cluster that has run on. */
+    KAP_RECOVERY_OVERTAKEN,
+    KAP_RECOVERY_EARLIER, /* A task that lagged has not had these points. Alert nodes raise what stored topics lack. */
+    /* The outputs of these points may be lost. Nodes with `recovers` or `is_idempotent` make up for them. */
+    KAP_RECOVERY_RECENT,
+    KAP_RECOVERY_MOVED, /* The same, in a cluster that has run on. Nodes with `may_repeat` run too. */
 };
 
 enum kap_wanted {

@@ -54,6 +54,7 @@ struct kap_services {
     struct kap_str scope;                           /* in front of anonymous topics; "": "main". A replay's is its ID */
     bool influxdb_keeps; /* what influxdb_write() is given in parts is safe before the request is complete */
     bool hurries;        /* the clock runs as fast as data can be had: nothing is to be sent because time has passed */
+    bool alerts_are_stored;  /* alert_restore() also knows the events from before a crash */
     bool publish_on_request; /* httpOut publishes when its wake() is called, for who asks; else as it changes */
 
     /* Alerts. The state of an event ID that a group starts with, as kap_topics_restore() has it. */
