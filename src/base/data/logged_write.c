@@ -37,7 +37,7 @@ struct run { /* neighbouring points with one family and shape */
     uint64_t floats;   /* then: a bit for each field that is a float */
 };
 
-enum { USUAL_AT_A_TIME = 256 };
+enum { USUAL_AT_A_TIME = 256, FETCH_AHEAD = 16 };
 
 /* --- the dictionary --- */
 
@@ -47,11 +47,24 @@ static uint64_t mix(uint64_t hash, uint64_t v)
     return hash ^ hash >> 32;
 }
 
-static uint32_t *slot_of(const struct numbers *t, uint64_t hash)
+static size_t home_of(const struct numbers *t, uint64_t hash)
+{
+    return (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - t->bits));
+}
+
+/* The slots of a million series do not fit into the processor's caches. */
+static void fetch_slot(const struct numbers *t, uint64_t hash)
+{
+    if (t->slots)
+        __builtin_prefetch(&t->slots[home_of(t, hash)], 1);
+}
+
+/* `is_new`: no slot has this hash, so none is compared. */
+static uint32_t *slot_of(const struct numbers *t, uint64_t hash, bool is_new)
 {
     const size_t mask = ((size_t)1 << t->bits) - 1;
-    size_t i = (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - t->bits));
-    while (t->slots[i] && t->hashes[t->slots[i] - 1] != hash)
+    size_t i = home_of(t, hash);
+    while (t->slots[i] && (is_new || t->hashes[t->slots[i] - 1] != hash))
         i = (i + 1) & mask;
     return &t->slots[i];
 }
@@ -62,15 +75,18 @@ static void numbers_grow(struct numbers *t)
     t->hashes = kap_realloc(t->hashes, ((size_t)1 << (t->bits - 1)) * sizeof *t->hashes);
     kap_free(t->slots);
     t->slots = KAP_ARRAY(uint32_t, (size_t)1 << t->bits);
-    for (size_t i = 0; i < t->n; i++)
-        *slot_of(t, t->hashes[i]) = (uint32_t)i + 1;
+    for (size_t i = 0; i < t->n; i++) {
+        if (i + FETCH_AHEAD < t->n)
+            fetch_slot(t, t->hashes[i + FETCH_AHEAD]);
+        *slot_of(t, t->hashes[i], true) = (uint32_t)i + 1;
+    }
 }
 
 static uint32_t number_of(struct numbers *t, uint64_t hash, bool *ret_is_new)
 {
     if (2 * t->n >= (size_t)1 << t->bits || !t->slots)
         numbers_grow(t);
-    uint32_t *slot = slot_of(t, hash);
+    uint32_t *slot = slot_of(t, hash, false);
     *ret_is_new = *slot == 0;
     if (*ret_is_new) {
         t->hashes[t->n] = hash;
@@ -185,6 +201,13 @@ static struct kap_logged_span *span_of(struct kap_logged_writer *w, uint32_t fam
     return &w->spans[f->span];
 }
 
+/* `before`: a guess of its distance from its tags. */
+static inline void fetch_series(const struct kap_series *s, uint32_t before)
+{
+    __builtin_prefetch(s);
+    __builtin_prefetch((const void *)((uintptr_t)s - before + offsetof(struct kap_tags, hash)));
+}
+
 /* The usual points after the i-th: each is of the series after the previous one's, with the same time and shape.
  * Returns their number. */
 static size_t put_usual_points(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
@@ -198,6 +221,7 @@ static size_t put_usual_points(struct kap_logged_writer *w, const struct kap_lin
     const union kap_cell *cells = b->cells;
     const int64_t time_ns = w->time_ns;
     const uint32_t nfields = shape->n;
+    const struct kap_line_point *const last_to_fetch = b->points + b->n - KAP_MIN(b->n, (size_t)FETCH_AHEAD);
     if (most == 0 || p->shape != shape || p->time_ns != time_ns)
         return 0;
     char *to = kap_buf_reserve(&w->points, most * (1 + (size_t)nfields * KAP_U64_BYTES));
@@ -205,6 +229,8 @@ static size_t put_usual_points(struct kap_logged_writer *w, const struct kap_lin
            *hashes == family_hash + kap_series_tags(p->series)->hash;
          p++, hashes++) {
         const union kap_cell *values = cells + p->first;
+        if (p < last_to_fetch)
+            fetch_series(p[FETCH_AHEAD].series, p->series->before);
         *to++ = 0;
         for (uint32_t k = 0; k < nfields; k++)
             to = floats >> k & 1 ? put_float(to, (uint64_t)values[k].i) : kap_put_i64(to, values[k].i);
@@ -228,10 +254,13 @@ static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *
         const struct kap_line_point *p = &b->points[i];
         const uint64_t hash = run.family_hash + kap_series_tags(p->series)->hash;
         uint64_t head = 0;
-        if (w->next_series < w->series.n && w->series.hashes[w->next_series] == hash)
+        if (w->next_series < w->series.n && w->series.hashes[w->next_series] == hash) {
             w->next_series++;
-        else
+        } else {
+            if (i + FETCH_AHEAD < b->n)
+                fetch_slot(&w->series, run.family_hash + kap_series_tags(p[FETCH_AHEAD].series)->hash);
             head = name_series(w, p->series, hash, run.family);
+        }
         head |= (i == first ? KAP_LOGGED_SHAPE : 0) | (p->time_ns != w->time_ns ? KAP_LOGGED_TIME : 0);
         char *to = kap_put_u64(kap_buf_reserve(&w->points, room + (run.has_strings ? kap_line_string_bytes(b, p) : 0)),
                                head);

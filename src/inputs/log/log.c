@@ -19,7 +19,8 @@
 enum {
     ENTRY_POINTS = 2048,
     KEPT_BUFFER_BYTES = 1 << 20,
-    FIRST_TERM = 1, /* a log that is not replicated has no other */
+    NAMES_PER_BYTE = 4, /* see put_entry() */
+    FIRST_TERM = 1,     /* a log that is not replicated has no other */
 };
 
 enum reason { ABOVE_RATE, DISK_IS_SLOW, DISK_FAILS };
@@ -37,7 +38,7 @@ struct kap_input_log {
     pthread_cond_t added, closed;
     bool sleeps, closing;
     struct kap_logged_writer *writer; /* of the present segment; NULL: the next entry begins one */
-    uint64_t index, bytes;            /* of the latest entry; of the segment */
+    uint64_t index, bytes;            /* of the latest entry; that count for the limit of the segment */
     int64_t began_ns;                 /* the segment */
     struct kap_input_log_stats stats;
     uint64_t waiting_points;
@@ -58,7 +59,8 @@ static void put_entry(struct kap_input_log *log, enum kap_log_kind kind, int64_t
     kap_entry_put_head(&log->files.log.waiting, &e);
     kap_buf_add(&log->files.log.waiting, first);
     kap_buf_add(&log->files.log.waiting, second);
-    log->bytes += KAP_ENTRY_HEAD_BYTES + e.body.n;
+    /* Each segment names its series again. With many series it would otherwise have little else. */
+    log->bytes += KAP_ENTRY_HEAD_BYTES + (kind == KAP_ENTRY_NAMES ? e.body.n / NAMES_PER_BYTE : e.body.n);
     log->stats.last_ns = KAP_MAX(log->stats.last_ns, time_ns);
 }
 

@@ -215,6 +215,21 @@ TEST(a_series_is_stored_once_in_a_segment)
     close_log(&w);
 }
 
+/* Their names take twice the size of a segment. */
+TEST(many_series_share_a_segment_with_their_later_points)
+{
+    struct writer w;
+    open_log(&w, 1 << 20, 0);
+    for (int time = 1; time <= 3; time++) {
+        for (int host = 0; host < 64; host++) {
+            KAP_AUTO_FREE char *line = kap_asprintf("m,host=%01000d v=1 %d", host, time);
+            add(&w, line);
+        }
+    }
+    assert_int_equal(kap_input_log_stats(w.log).segments, 1);
+    close_log(&w);
+}
+
 TEST(entries_are_numbered_across_segments_and_starts)
 {
     uint64_t index = 0;
@@ -472,6 +487,7 @@ int main(void)
         IN_DIR(repeated_series_come_back),
         IN_DIR(changed_blocks_are_refused_or_read_within_their_bounds),
         IN_DIR(a_series_is_stored_once_in_a_segment),
+        IN_DIR(many_series_share_a_segment_with_their_later_points),
         IN_DIR(entries_are_numbered_across_segments_and_starts),
         IN_DIR(is_read_by_measurement_and_time),
         IN_DIR(a_torn_end_is_cut_off_without_a_report),
