@@ -8,7 +8,7 @@
 #define SHORTEST_STEP_NS (100 * KAP_MS)
 
 /* Only this worker removes its tasks, so they stay while it ages them. */
-static void age_tasks(struct kap_worker *w, int64_t steps, bool forget)
+static void age_tasks(struct kap_worker *w, bool forget)
 {
     struct kap_engine *e = w->engine;
     size_t n = 0, i = 0;
@@ -24,7 +24,7 @@ static void age_tasks(struct kap_worker *w, int64_t steps, bool forget)
     for (i = 0; i < n; i++) {
         struct kap_shard *s = own[i]->shard, *lane;
         bool failed = false;
-        kap_shard_age_groups(s, steps, forget);
+        kap_shard_age_groups(s, forget);
         for (unsigned k = 0; !failed && (lane = kap_lane(s, k)); k++)
             failed = kap_lane_failed(lane);
         if (failed)
@@ -33,6 +33,7 @@ static void age_tasks(struct kap_worker *w, int64_t steps, bool forget)
     kap_free((void *)own);
 }
 
+/* A longer pause counts as one step too: the process was suspended, so no group could get data. */
 int64_t kap_worker_age_groups(struct kap_worker *w)
 {
     const int64_t forget_ns = w->engine->limits.forget_groups_ns;
@@ -42,6 +43,6 @@ int64_t kap_worker_age_groups(struct kap_worker *w)
     if (passed_ns < step_ns)
         return step_ns - passed_ns;
     w->aged_ns = now_ns;
-    age_tasks(w, passed_ns / step_ns, forget_ns > 0);
+    age_tasks(w, forget_ns > 0);
     return step_ns;
 }

@@ -7,15 +7,14 @@
 enum { REPORTED_MIN = 1000, GROWTH_MIN = 100 };
 enum use { UNUSED, SILENT, ACTIVE }; /* of a group; the highest one of all nodes counts */
 
-/* A group that had a message since the last call may have had it a moment ago, however many steps have passed. */
-static void age(struct kap_node *n, int64_t steps, uint8_t *uses)
+static void age(struct kap_node *n, uint8_t *uses)
 {
     for (uint32_t i = 0; i < n->norder; i++) {
         const struct kap_group_state *gs = kap_node_at(n, i);
         if (!gs)
             continue;
         uint8_t *silence = &n->silences[gs->group->index], *use = &uses[gs->group->index];
-        *silence = (uint8_t)(*silence ? KAP_MIN(*silence + steps, KAP_SILENCE_STEPS + 1) : 1);
+        *silence = (uint8_t)KAP_MIN(*silence + 1, KAP_SILENCE_STEPS + 1);
         *use = KAP_MAX(*use, *silence > KAP_SILENCE_STEPS ? SILENT : ACTIVE);
     }
 }
@@ -41,14 +40,14 @@ static void count_silent(struct kap_shard *s, const uint8_t *uses, uint32_t limi
     atomic_store(&s->silent_groups, only_grows ? silent : 0);
 }
 
-void kap_shard_age_groups(struct kap_shard *s, int64_t steps, bool forget)
+void kap_shard_age_groups(struct kap_shard *s, bool forget)
 {
     const uint32_t limit = kap_groups_limit(s->groups);
     KAP_AUTO_FREE uint8_t *uses = KAP_ARRAY(uint8_t, limit + 1);
     struct kap_shard *lane;
     for (unsigned k = 0; (lane = kap_lane(s, k)); k++)
         for (size_t i = 0; i < s->n; i++)
-            age(&lane->nodes[i], steps, uses);
+            age(&lane->nodes[i], uses);
     if (!forget) {
         count_silent(s, uses, limit);
         return;

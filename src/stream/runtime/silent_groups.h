@@ -8,8 +8,8 @@
 
 enum { KAP_SILENCE_STEPS = 8 };
 
-/* `steps` have passed since the last call. `forget`: silent groups are deleted, as by barrier().delete(TRUE). Otherwise
+/* A step has passed since the last call. `forget`: silent groups are deleted, as by barrier().delete(TRUE). Otherwise
  * they are counted in kap_task_stats.silent_groups. */
-void kap_shard_age_groups(struct kap_shard *s, int64_t steps, bool forget);
+void kap_shard_age_groups(struct kap_shard *s, bool forget);
 
 #endif

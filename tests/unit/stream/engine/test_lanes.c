@@ -495,6 +495,18 @@ static void groups_with_points_are_never_deleted(void **state)
     kap_engine_free(e);
 }
 
+static void a_suspension_deletes_no_groups(void **state)
+{
+    struct kap_engine *e = make_aging(1, 48 * KAP_HOUR);
+    int64_t silent;
+    start(e, 0, "s|derivative('v')", KAP_STR(""));
+    live(e, 0, 20, 6);
+    atomic_fetch_add(&hours, 100);
+    live(e, 0, 1, 6);
+    assert_int_equal(groups_of(e, 0, &silent), 20);
+    kap_engine_free(e);
+}
+
 static void a_task_whose_groups_only_grow_is_reported(void **state)
 {
     struct kap_engine *e = make_aging(2, 0);
@@ -528,6 +540,7 @@ int main(void)
         cmocka_unit_test(a_memory_budget_ends_the_task_alone),
         cmocka_unit_test(silent_groups_are_deleted),
         cmocka_unit_test(groups_with_points_are_never_deleted),
+        cmocka_unit_test(a_suspension_deletes_no_groups),
         cmocka_unit_test(a_task_whose_groups_only_grow_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
