@@ -274,7 +274,7 @@ static void set_refuses(void *order, bool refuses)
 struct kap_handover_feed kap_order_feed(struct kap_order *o)
 {
     return (struct kap_handover_feed){
-        o, is_in_step, position, first_position, order_give_input, order_propose_change, set_refuses
+        o, is_in_step, position, first_position, order_give_input, order_await_looped, order_propose_change, set_refuses
     };
 }
 

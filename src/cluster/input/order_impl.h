@@ -33,6 +33,7 @@ struct order_write {
     struct kap_buf bytes;
     struct order_client *client; /* NULL: there is none */
     struct order_write *next;    /* on the way to the loop */
+    bool is_looped;
 };
 
 struct order_item { /* for the thread that reads the entries */
@@ -101,6 +102,7 @@ struct kap_order {
     size_t item_bytes;
     struct order_write *writes, *last_write;      /* for the loop */
     size_t write_bytes;                           /* of all writes without an answer */
+    uint64_t looped, looped_answered;             /* writes with points of kapacitorLoopback */
     bool is_posted, is_stopping, is_ended;        /* ended: writes are refused */
     struct order_member members[KAP_MEMBERS_MAX]; /* the others */
     size_t nmembers;
@@ -125,6 +127,7 @@ void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwa
 enum kap_status order_send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err);
 void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done); /* with `o` as ctx */
 void order_sent_all_again(struct kap_order *o); /* newer writes may follow */
+bool order_await_looped(void *order);
 void order_tick(void *order);
 void order_propose_change(void *order, int64_t run_ns);
 int64_t order_read_change(struct kap_str bytes);                                  /* 0: it is another entry */

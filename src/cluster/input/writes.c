@@ -8,6 +8,7 @@
 #include "base/random.h"
 
 #define PATIENCE_NS (8 * KAP_S) /* longer than it takes to replace a leader that hangs */
+#define LOOPED_NS (2 * KAP_S)   /* for the commit of looped points */
 #define NOT_COMMITTED \
     "this member does not reach the others, or the tasks are behind: try again at any member; the points count once"
 #define REMOVED "this member is being removed from its cluster: try another one"
@@ -71,6 +72,7 @@ void order_answer(struct kap_order *o, struct order_write *w, bool is_committed)
         o->wants_tick = false;
     kap_lock(&o->lock);
     o->write_bytes -= w->bytes.n;
+    o->looped_answered += w->is_looped;
     pthread_cond_broadcast(&o->has_room);
     kap_unlock(&o->lock);
     write_free(w);
@@ -274,13 +276,15 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
     struct order_write *last = o->writes ? o->last_write : NULL;
     struct kap_write has;
     if (last && !last->client && !last->w.patience_ns && last->bytes.n + w->body.n < ENTRY_BYTES &&
-        order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own && kap_str_eq(has.db, w->db) &&
-        kap_str_eq(has.rp, w->rp))
+        order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own && has.is_looped == w->is_looped &&
+        kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
         return last;
     struct kap_write head = *w;
     head.now_ns = kap_clock_wall(o->opts.clock);
     last = KAP_NEW(struct order_write);
     last->w.is_data = !w->is_own;
+    last->is_looped = w->is_looped;
+    o->looped += w->is_looped;
     put_head(&last->bytes, (w->is_own ? ORDER_OWN : 0) | (w->is_looped ? ORDER_LOOPED : 0), &head);
     add_write(o, last);
     return last;
@@ -303,4 +307,18 @@ enum kap_status order_send_lines(void *order, const struct kap_write *w, bool ma
     }
     kap_unlock(&o->lock);
     return is_taken ? KAP_OK : kap_fail(err, KAP_ELIMIT, "too many points are waiting for the other members");
+}
+
+bool order_await_looped(void *order)
+{
+    struct kap_order *o = order;
+    const int64_t until_ns = kap_clock_mono(o->opts.clock) + LOOPED_NS;
+    kap_lock(&o->lock);
+    const uint64_t looped = o->looped;
+    for (int64_t left_ns = LOOPED_NS; o->looped_answered < looped && left_ns > 0;
+         left_ns = until_ns - kap_clock_mono(o->opts.clock))
+        (void)kap_cond_wait_for(&o->has_room, &o->lock, left_ns);
+    const bool are_answered = o->looped_answered >= looped;
+    kap_unlock(&o->lock);
+    return are_answered;
 }

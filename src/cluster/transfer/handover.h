@@ -29,6 +29,8 @@ struct kap_handover_feed {
     int64_t (*first_position)(void *ctx); /* of the first entry that this process has got from a leader; 0: none */
     /* Appends the answer to kap_handover_take_input() of another member. */
     enum kap_status (*give)(void *ctx, struct kap_str to, int64_t apart_ns, struct kap_buf *out, struct kap_error *err);
+    /* Waits for a moment until the points that tasks have looped back so far are committed. False: they are not. */
+    bool (*await_looped)(void *ctx);
     void (*propose_change)(void *ctx, int64_t run_ns); /* an entry for kap_handover_change_is_due() */
     void (*refuse)(void *ctx, bool refuses);           /* clients that can use another member */
 };

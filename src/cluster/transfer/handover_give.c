@@ -146,8 +146,9 @@ static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, c
         return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
     KAP_TRY(kap_engine_take(h->opts.engine, id, &state, &head.at, &head.queried_ns, err));
     head.at.position_ns = KAP_MAX(head.at.position_ns, position_ns);
-    if (!h->opts.await_events(h->opts.ctx))
-        return kap_fail(err, KAP_ETIMEOUT, "the leader has not confirmed the alerts of this member");
+    /* The next outputs of the task come from the other member, and must not overtake these. */
+    if (!h->opts.await_events(h->opts.ctx) || !h->opts.feed.await_looped(h->opts.feed.ctx))
+        return kap_fail(err, KAP_ETIMEOUT, "the leader has not confirmed the alerts and looped points of this member");
     KAP_TRY(check_step(h, to, err));
     const size_t state_bytes = state.n;
     if (asked->wants_read)
