@@ -52,9 +52,8 @@ static void align(struct kap_tasks *t, struct kap_definition *def)
         kap_tasks_park(t, def->id); /* It may have been enabled again before this member saw that it was disabled. */
     else if (running != 0 && !wanted)
         kap_tasks_halt(t, def->id, false);
-    else if (!def->enabled &&
-             !def->reloading) /* A standby would continue from its copy when the task is enabled again. */
-        kap_tasks_forget(t, def->id);
+    else if (!def->enabled && !def->reloading)
+        kap_tasks_forget(t, def->id); /* A standby would continue from its copy when the task is enabled again. */
     if (wanted && running != def->run_ns)
         kap_tasks_seek(t, def);
 }

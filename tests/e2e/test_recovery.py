@@ -228,17 +228,21 @@ class Recovery(unittest.TestCase):
         self.addCleanup(was_killed.set)
         return endpoint, posted, was_killed
 
-    def test_a_member_that_restarts_at_once_makes_the_requests_that_it_had_left(self):
-        """The second request is in progress at the kill, so it is repeated."""
+    def kill_in_the_second_request(self, lines):
+        """Returns the member that was killed, and the values that were posted. The second request is repeated, as it was in progress."""
         endpoint, posted, was_killed = self.endpoint_that_hangs()
         owner, other = self.make_with_one_replica(f"stream|from().measurement('m')|httpPost('{endpoint.url}').timeout(60s)")
         wait_one_view(self.members)
-        other.write('m v=1 1\nm v=2 2\nm v=3 3', 'd', 'r', 's')
+        other.write(lines, 'd', 'r', 's')
         wait_for('two requests', lambda: len(posted) == 2)
         owner.write('marker v=1', 'unread', 'r')  # The other member has the first response when this is committed.
         owner.get('/input/schema?db=d')  # waits for the log
         owner.kill()
         was_killed.set()
+        return owner, posted
+
+    def test_a_member_that_restarts_at_once_makes_the_requests_that_it_had_left(self):
+        owner, posted = self.kill_in_the_second_request('m v=1 1\nm v=2 2\nm v=3 3')
         owner.start()
         wait_for('the last request', lambda: 3 in posted, 30)
         self.assertEqual(posted, [1, 2, 2, 3])
@@ -257,31 +261,55 @@ class Recovery(unittest.TestCase):
         self.assertEqual(posted, [1, 0, 0, 3, -1])
 
     def test_the_next_member_makes_the_requests_before_a_late_point(self):
-        endpoint, posted, was_killed = self.endpoint_that_hangs()
-        owner, other = self.make_with_one_replica(f"stream|from().measurement('m')|httpPost('{endpoint.url}').timeout(60s)")
-        wait_one_view(self.members)
-        other.write('m v=1 1\nm v=2 2\nm v=3 9\nm v=4 4', 'd', 'r', 's')
-        wait_for('two requests', lambda: len(posted) == 2)
-        owner.write('marker v=1', 'unread', 'r')  # The other member has the first response when this is committed.
-        owner.kill()
-        was_killed.set()
+        _, posted = self.kill_in_the_second_request('m v=1 1\nm v=2 2\nm v=3 9\nm v=4 4')
         wait_for('the last request', lambda: 4 in posted, 30)
         self.assertEqual(posted, [1, 2, 2, 3, 4])
 
-    def test_a_crash_loses_no_alerts_of_a_task_that_was_behind(self):
-        (endpoint, posted, was_killed), sink = self.endpoint_that_hangs(), self.sink()
-        self.make(ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').timeout(60s)|alert()") % sink.url, names=('serverA',))
-        self.write(['m,host=a v=0 1', 'm,host=a v=1 2', 'm,host=a v=0 3'])
-        wait_for('two requests', lambda: len(posted) == 2)
-        time.sleep(2.5)  # The task hangs.
-        self.write(['m,host=a v=1 4'])
+    def alerts_after_a_crash(self, sent, unsent, pause_s=0):
+        """The task of a single server is killed between these points of one host, each a value and a time. Returns the levels and
+        times that arrive."""
+        was_killed, is_hanging, sink = threading.Event(), threading.Event(), self.sink()
+        endpoint = Endpoint(lambda request: is_hanging.set() or was_killed.wait(60) and 204)
+        self.addCleanup(endpoint.close)
+        self.addCleanup(was_killed.set)
+        self.make(f"stream|from().measurement('hang')|httpPost('{endpoint.url}').timeout(60s)\n" + ALERT % sink.url, names=('serverA',))
+        self.write([f'm,host=a v={v} {t}' for v, t in sent] + ['hang v=1 1'] + [f'm,host=a v={v} {t}' for v, t in unsent[:-1]])
+        wait_for('the task hangs', is_hanging.is_set)
+        time.sleep(pause_s)
+        self.write(['m,host=a v=%d %d' % unsent[-1]])
+        self.levels(sink, len(sent))
+        wait_delivered(self.members)
+        wait_stored(self.members)
         self.kill_all()
         was_killed.set()
         self.start_all()
-        self.write(['m,host=a v=0 5', 'm,host=marker v=1 5'])
+        self.write(['m,host=marker v=1 99'])
         wait_for('the marker', lambda: any(d.event['id'] == 'marker' for d in sink.all()))
         wait_delivered(self.members)
-        self.assertEqual([d.event['level'] for d in sink.all() if d.event['id'] == 'a'], ['CRITICAL', 'OK'] * 2)
+        return [(int(d.event['level'] == 'CRITICAL'), int(d.event['time'][-3:-1])) for d in sink.all() if d.event['id'] == 'a']
+
+    def test_a_crash_loses_no_alerts_of_a_task_that_was_behind(self):
+        self.assertEqual(self.alerts_after_a_crash([], [(1, 2), (0, 3), (1, 4)], pause_s=2.5), [(1, 2), (0, 3), (1, 4)])
+
+    def test_a_crash_loses_no_alerts_with_late_or_equal_times(self):
+        sent, unsent = [(1, 10), (0, 20), (1, 15)], [(0, 15), (1, 30), (0, 5), (1, 40), (0, 35)]
+        self.assertEqual(self.alerts_after_a_crash(sent, unsent), sent + unsent)
+
+    def test_a_crash_ends_no_alert_on_the_status_of_a_request(self):
+        endpoint, sink = Endpoint(lambda request: 500), self.sink()
+        self.addCleanup(endpoint.close)
+        script = ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').codeField('code')|alert()").replace('"v" > 0', '"code" == 500')
+        self.make(script % sink.url, names=('serverA',))
+        self.write(['m,host=a v=1 1', 'm,host=a v=1 2'])
+        self.levels(sink, 1)
+        wait_delivered(self.members)
+        wait_stored(self.members)
+        self.kill_all()
+        self.start_all()
+        self.write(['m,host=a v=1 3', 'm,host=marker v=1 3'])
+        wait_for('the marker', lambda: any(d.event['id'] == 'marker' for d in sink.all()))
+        wait_delivered(self.members)
+        self.assertEqual(self.levels(sink, 2), [('a', 'CRITICAL'), ('marker', 'CRITICAL')])
 
     def await_copy(self, owner, other):
         """Makes the task's member send a checkpoint to its standby."""

@@ -158,7 +158,7 @@ void tasks_feed(struct tasks *t, int point, enum kap_recovery_phase phase)
     struct kap_error err;
     kap_random_seed(&values, t->m->sim->seed * POINTS + (uint64_t)point);
     t->point = point;
-    kap_shard_set_recovery(kap_rig_shard(t->rig), phase);
+    kap_shard_set_recovery(kap_rig_shard(t->rig), phase, false);
     for (size_t i = 0; i < KAP_COUNT(measurements); i++) {
         char line[64];
         snprintf(line, sizeof line, "%s,host=%d v=%d %" PRId64, measurements[i], p->source,

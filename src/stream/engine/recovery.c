@@ -13,8 +13,8 @@
 
 #define RECENT_NS (2 * KAP_S)     /* a task that does not lag has stored the outputs of earlier points */
 #define READ_NS (10 * KAP_MINUTE) /* for older points it is not known whether they were read from InfluxDB */
-#define KNOWN_NS \
-    (KAP_RESPONSE_NS - KAP_MINUTE) /* the responses for older points may be forgotten before the task asks */
+/* Older points get no outputs, as their responses may be forgotten before the task asks for them. */
+#define MADE_UP_NS (KAP_RESPONSE_NS - KAP_MINUTE)
 #define PARSED_BYTES (128u << 20)
 
 struct record {
@@ -32,8 +32,8 @@ struct kap_recovery {
     uint32_t last_series_id; /* the highest one */
     bool has_moved;
     int64_t after_ns; /* with has_moved: it has all points after this position */
-    uint64_t *
-        stepped_back; /* by series: the place of its last recent point that is dated before an earlier one; NULL: none is */
+    /* By series: the place of its last point that is dated before the previous one. NULL: there is no such point. */
+    uint64_t *stepped_back;
     bool is_missed;                  /* see kap_recovery_of_missed() */
     size_t ndropped, dropped_points; /* the first records, which did not fit; kap_recovery_finish() removes them */
 };
@@ -90,14 +90,13 @@ static uint64_t place_of(size_t record, size_t point)
     return (uint64_t)record << 32 | point;
 }
 
-/* An alert node takes an event for unsent if its time is later than that in its topic. That is wrong for the points before a
- * late one, whose event may be the latest in the topic. So these do not count as recent. */
+/* See alert_replay_event(): the times of these points do not show whether their events were sent. */
 static void find_steps_back(struct kap_recovery *r)
 {
     const size_t nseries = (size_t)r->last_series_id + 1;
     KAP_AUTO_FREE const struct kap_line_point **latest = KAP_ARRAY(const struct kap_line_point *, nseries);
     for (size_t k = 0; k < r->n; k++) {
-        for (size_t i = 0; is_within(r, k, KNOWN_NS) && i < r->v[k].batch.n; i++) {
+        for (size_t i = 0; is_within(r, k, MADE_UP_NS) && i < r->v[k].batch.n; i++) {
             const struct kap_line_point *p = &r->v[k].batch.points[i];
             const struct kap_line_point *before = latest[p->series_id];
             latest[p->series_id] = p;
@@ -110,16 +109,20 @@ static void find_steps_back(struct kap_recovery *r)
     }
 }
 
-static enum kap_recovery_phase phase_of(const struct kap_held *held, size_t k, size_t i)
+static bool is_overtaken(const struct kap_recovery *r, size_t k, size_t i)
+{
+    return r->stepped_back && place_of(k, i) < r->stepped_back[r->v[k].batch.points[i].series_id];
+}
+
+static enum kap_recovery_phase phase_of(const struct kap_held *held, size_t k)
 {
     const struct kap_recovery *r = held->recovery;
-    const bool is_overtaken = r->stepped_back && place_of(k, i) < r->stepped_back[r->v[k].batch.points[i].series_id];
     const bool are_outputs_known = held->outputs_known_ns && r->v[k].time_ns >= held->outputs_known_ns;
-    if (!is_within(r, k, KNOWN_NS))
+    if (!is_within(r, k, MADE_UP_NS))
         return KAP_RECOVERY_OLD;
     if (are_outputs_known || (r->has_moved && is_within(r, k, KAP_MOVE_NS)))
-        return is_overtaken ? KAP_RECOVERY_OVERTAKEN : KAP_RECOVERY_MOVED;
-    return is_overtaken ? KAP_RECOVERY_OLD : is_within(r, k, RECENT_NS) ? KAP_RECOVERY_RECENT : KAP_RECOVERY_EARLIER;
+        return KAP_RECOVERY_MOVED;
+    return is_within(r, k, RECENT_NS) ? KAP_RECOVERY_RECENT : KAP_RECOVERY_EARLIER;
 }
 
 size_t kap_recovery_finish(struct kap_recovery *r)
@@ -266,16 +269,15 @@ static bool reads_database(const struct kap_task *t, const struct record *record
 }
 
 /* False: the task has failed. */
-static bool feed_point(struct kap_worker *w, struct kap_task *t, const struct record *record, size_t i,
-                       enum kap_recovery_phase phase)
+static bool feed_point(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, size_t k, size_t i)
 {
-    struct kap_line_batch one = record->batch;
+    struct kap_line_batch one = held->recovery->v[k].batch;
     one.points += i;
     one.n = 1;
-    kap_shard_set_recovery(t->shard, phase);
+    kap_shard_set_recovery(t->shard, phase_of(held, k), is_overtaken(held->recovery, k, i));
     kap_worker_feed(w, t, &one);
     if (t->shard)
-        kap_shard_set_recovery(t->shard, KAP_RECOVERY_NONE);
+        kap_shard_set_recovery(t->shard, KAP_RECOVERY_NONE, false);
     return t->shard != NULL;
 }
 
@@ -309,7 +311,7 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
         kap_progress_made();
         for (size_t i = 0; i < record->batch.n; i++)
             if (reads_series(t, &record->batch.points[i], by_id) && !(held->read && was_read(held->read, record, i)) &&
-                !feed_point(w, t, record, i, phase_of(held, k, i)))
+                !feed_point(w, t, held, k, i))
                 return;
     }
 }

@@ -143,6 +143,7 @@ struct group {
     bool restored : 1;        /* from a snapshot */
     bool has_others : 1;      /* there are stored states of other IDs */
     unsigned event_level : 2; /* of its latest event */
+    bool is_past_topic : 1;   /* a recovery has raised one of its events, so the topic lacks the following ones too */
 };
 enum { FINE, RECOVERED, ALERTED }; /* FINE: has always been OK */
 enum { ID_BITS = (1 << 20) - 1 };
@@ -184,7 +185,7 @@ void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_gro
 void alert_state_open(struct kap_node *n, const struct state *s, struct group *g);
 void alert_state_close(struct kap_node *n, const struct state *s, struct group *g);
 /* alert_note_latest() notes an event that is sent to the topic. alert_start() handles the first message of an ID, whose
- * initial level is that of the topic. False: the topic is ahead of a message that is replayed, and the next one has to start. */
+ * initial level is that of the topic. False: the topic may be ahead of a message that is replayed, and the next one has to start. */
 void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_event *ev);
 bool alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                  struct kap_str id, int64_t time_ns);
@@ -192,7 +193,7 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
 bool alert_replays(const struct kap_node *n);
 /* For an event of such a point. True: it is not sent again, and the state is as if it had been. */
 bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
-                        const struct kap_event *ev);
+                        const struct kap_alert_verdict *v, struct kap_str id);
 /* While the task recovers: the topic has an event of the ID with this data time or a later one. */
 bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns);
 /* Notes the level. True: an event has to be sent, and *v is complete. */

@@ -254,20 +254,32 @@ bool alert_replays(const struct kap_node *n)
     return n->shard->recovery != KAP_RECOVERY_NONE;
 }
 
-bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
-                        const struct kap_event *ev)
+/* The topic has only the latest event of an ID. It lacks the event that follows this one, and one with a later time. But a later
+ * time shows nothing if a late point follows, as that point may have caused the topic's event. */
+static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *v, const struct latest *known)
 {
-    const struct latest known = known_of(n, s, kg, ev->id);
-    const bool is_recorded = ev->time_ns <= known.time_ns;
+    const bool follows = v->after_ns == known->time_ns && v->previous == known->level;
+    const bool is_same = v->time_ns == known->time_ns && v->level == known->level;
+    return known->time_ns == INT64_MIN || (follows && !is_same) ||
+           (v->time_ns > known->time_ns && !n->shard->is_overtaken);
+}
+
+bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
+                        const struct kap_alert_verdict *v, struct kap_str id)
+{
+    const struct latest known = known_of(n, s, kg, id);
     const bool are_stored = kap_node_services(n)->alerts_are_stored;
-    if (!is_recorded && n->shard->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
+    if (n->shard->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
+        of->is_past_topic |= is_unsent(n, v, &known);
+    if (of->is_past_topic)
         return false;
     /* An old event that the topic lacks was lost. The next live message makes up for it. */
-    of->event_level = (is_recorded ? ev->level : known.level) & 3U;
+    if (v->time_ns > known.time_ns && !(of->restored && n->shard->is_overtaken))
+        of->event_level = known.level & 3U;
     if (of->is != ALERTED)
         return true;
-    alert_know_id(s, of->alerted, ev->id);
-    if (ev->time_ns == known.time_ns && known.duration_ns > 0 && known.time_ns > INT64_MIN + known.duration_ns)
+    alert_know_id(s, of->alerted, id);
+    if (v->time_ns == known.time_ns && known.duration_ns > 0 && known.time_ns > INT64_MIN + known.duration_ns)
         of->alerted->first_ns = known.time_ns - known.duration_ns; /* It may have begun before the log does. */
     alert_forget_if_over(n, s, of);
     return true;
@@ -285,18 +297,41 @@ static bool is_ahead(const struct kap_node *n, const struct state *s, const stru
     return known->is_of_run && !began_before && is_raised_since(n, known);
 }
 
+/* Receivers have another level than that of the restored state's latest event. The events of a running replica are on their way. */
+static bool differs_from_topic(const struct kap_node *n, const struct group *of, const struct latest *known)
+{
+    return of->restored && known->time_ns != INT64_MIN && known->level != of->event_level &&
+           !kap_node_continues_replica(n);
+}
+
+/* A snapshot has more data than the topic, unless the topic has a later event. That event may have the same time: the recovery
+ * of a batch is dated at the beginning of the next one. */
+static bool is_behind_topic(const struct kap_node *n, const struct group *of, const struct latest *known)
+{
+    const int64_t last_ns = of->is == ALERTED ? of->alerted->last_ns : of->last_ns;
+    if (!of->restored)
+        return known->level != KAP_LEVEL_OK;
+    return known->time_ns > last_ns || (known->time_ns == last_ns && differs_from_topic(n, of, known));
+}
+
 /* The first message of an ID: its level is that of the topic. */
 bool alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                  struct kap_str id, int64_t time_ns)
 {
     const struct latest known = known_of(n, s, kg, id);
-    if (alert_replays(n) && time_ns <= known.time_ns)
+    if (of->is_past_topic)
+        return true;
+    if (alert_replays(n) && (time_ns <= known.time_ns || (of->restored && n->shard->is_overtaken)))
         return false;
     if (is_ahead(n, s, &known, time_ns))
         return true;
-    const int64_t last_ns = of->is == ALERTED ? of->alerted->last_ns : of->last_ns;
-    if (of->restored ? known.time_ns <= last_ns : known.level == KAP_LEVEL_OK)
-        return true; /* a snapshot has more data than the topic, unless the topic has a later event */
+    if (!is_behind_topic(n, of, &known)) {
+        if (differs_from_topic(n, of, &known)) { /* The next event makes up for those that were lost. */
+            (void)alert_alerted_of(n, s, of);
+            of->event_level = known.level & 3U;
+        }
+        return true;
+    }
     struct alerted *g = alert_alerted_of(n, s, of);
     alert_know_id(s, g, id);
     g->seen_ns = known.time_ns;

@@ -41,6 +41,12 @@ static bool continues_previous(const struct group *g, const struct kap_point *p)
     return g->is == ALERTED && g->alerted->seen_ns == p->time_ns;
 }
 
+/* Whether a point that cannot be evaluated is ignored. */
+static bool keeps_level(const struct kap_node *n, const struct state *s)
+{
+    return s->keeps_level || (alert_replays(n) && kap_node_input_is_incomplete(n));
+}
+
 /* A replica of the previous run has sent an event for this message or a later one. */
 static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
 {
@@ -48,9 +54,9 @@ static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_ale
 }
 
 static void send_event(struct kap_node *n, struct state *s, struct group *of, const struct kap_group *kg,
-                       struct kap_event *ev)
+                       const struct kap_alert_verdict *v, struct kap_event *ev)
 {
-    if (!alert_replays(n) || !alert_replay_event(n, s, of, kg, ev))
+    if (!alert_replays(n) || !alert_replay_event(n, s, of, kg, v, ev->id))
         alert_collect(n, s, of, ev);
 }
 
@@ -67,7 +73,7 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
     alert_follow_end(n, s, g, sub);
     const bool is_ignored = !alert_level_of(n, s, p, alert_current_level(g), &v.level) &&
-                            (s->keeps_level || continues_previous(g, p));
+                            (keeps_level(n, s) || continues_previous(g, p));
     if (is_ignored)
         v.level = alert_current_level(g);
     else if (lacks_past(n, s, g, sub->group, &v, p->time_ns))
@@ -84,7 +90,7 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
     if (!alert_decide(n, s, g, &v, false) || !alert_event_id(n, s, sub, &id))
         return;
     struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
-    send_event(n, s, g, sub->group, ev);
+    send_event(n, s, g, sub->group, &v, ev);
     if (!ev->quiet)
         alert_pass_point(n, s, p, ev);
     kap_event_unref(ev);
@@ -101,7 +107,7 @@ static void end_others(struct kap_node *n, struct state *s, struct group *g, con
         if (alert_decide(n, s, &over, &v, false)) {
             const struct kap_str id = kap_str(over.alerted->id_text);
             struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
-            send_event(n, s, &over, sub->group, ev);
+            send_event(n, s, &over, sub->group, &v, ev);
             kap_event_unref(ev);
         }
         alert_ids_add(n, s, g, p->group, &over);
@@ -179,7 +185,8 @@ static const struct kap_point *level_of_batch(struct kap_node *n, struct state *
     const struct kap_point *chosen = NULL;
     for (size_t i = 0; i < s->batch.n; i++) {
         enum kap_level l;
-        const bool is_ignored = !alert_level_of(n, s, s->batch.points[i], alert_current_level(g), &l) && s->keeps_level;
+        const bool is_ignored = !alert_level_of(n, s, s->batch.points[i], alert_current_level(g), &l) &&
+                                keeps_level(n, s);
         lowest = KAP_MIN(lowest, is_ignored ? alert_current_level(g) : l);
         if (!is_ignored && (l > highest || !chosen)) {
             highest = l;
@@ -216,7 +223,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     sub.fields = chosen->fields;
     sub.nfields = chosen->nfields;
     struct kap_event *ev = alert_make_event(n, s, &sub, &v, id, NULL);
-    send_event(n, s, g, sub.group, ev);
+    send_event(n, s, g, sub.group, &v, ev);
     if (!ev->quiet)
         alert_pass_batch(n, s, ev);
     kap_event_unref(ev);

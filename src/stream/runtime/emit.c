@@ -20,11 +20,13 @@ static inline void *state_of(struct kap_node *n, struct kap_group *g)
     return n->run->group_size ? gs->data : NULL;
 }
 
-void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase)
+void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, bool is_overtaken)
 {
     struct kap_shard *lane;
-    for (unsigned i = 0; (lane = kap_lane(s, i)); i++)
+    for (unsigned i = 0; (lane = kap_lane(s, i)); i++) {
         lane->recovery = phase;
+        lane->is_overtaken = is_overtaken;
+    }
 }
 
 /* What the node does with the present message. Nobody has had the outputs of old points that are added to the state of
@@ -34,9 +36,19 @@ static inline enum kap_on_past handling(const struct kap_node *n)
     const enum kap_recovery_phase phase = n->shard->recovery;
     if (phase == KAP_RECOVERY_NONE || (n->run->recovers && !n->shard->first->continues_replica))
         return KAP_PAST_RUNS;
-    const bool has_run_on = phase == KAP_RECOVERY_MOVED || phase == KAP_RECOVERY_OVERTAKEN;
-    const bool repeats = has_run_on ? n->run->may_repeat : phase == KAP_RECOVERY_RECENT && n->run->is_idempotent;
+    const bool repeats = phase == KAP_RECOVERY_MOVED ? n->run->may_repeat
+                                                     : phase == KAP_RECOVERY_RECENT && n->run->is_idempotent;
     return repeats ? KAP_PAST_RUNS : n->run->on_past;
+}
+
+bool kap_node_input_is_incomplete(const struct kap_node *n)
+{
+    for (const struct kap_graph_node *up = n->gn; up->nparents == 1;) {
+        up = up->parents[0];
+        if (up->type->run->may_repeat && handling(&n->shard->nodes[up->index]) == KAP_PAST_PASSES)
+            return true;
+    }
+    return false;
 }
 
 /* A message that is watched may be timed, or followed, or both. */

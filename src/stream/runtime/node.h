@@ -105,9 +105,7 @@ enum kap_on_past {
 /* After a restart a task processes points again that its checkpoint lacks: see stream/engine/recovery.h. */
 enum kap_recovery_phase {
     KAP_RECOVERY_NONE,
-    KAP_RECOVERY_OLD, /* Nodes do what enum kap_on_past says. Those with `recovers` run without output. */
-    /* The same, but nodes with `may_repeat` run. A late point of the series follows, in a cluster that has run on. */
-    KAP_RECOVERY_OVERTAKEN,
+    KAP_RECOVERY_OLD,     /* Nodes do what enum kap_on_past says. Those with `recovers` run without output. */
     KAP_RECOVERY_EARLIER, /* A task that lagged has not had these points. Alert nodes raise what stored topics lack. */
     /* The outputs of these points may be lost. Nodes with `recovers` or `is_idempotent` make up for them. */
     KAP_RECOVERY_RECENT,
@@ -239,7 +237,9 @@ struct kap_str kap_node_task(const struct kap_node *n);     /* task ID */
 struct kap_str kap_node_task_run(const struct kap_node *n); /* enable revision or replay; identity of its events */
 bool kap_node_has_replicas(const struct kap_node *n);       /* other members may run the task too */
 bool kap_node_continues_replica(const struct kap_node *n);  /* the task began with the state of another member */
-bool kap_node_recovers(const struct kap_node *n);           /* the present message was processed before a restart */
+/* A node above has passed the present message on without running, so it may lack a field: see KAP_PAST_PASSES. */
+bool kap_node_input_is_incomplete(const struct kap_node *n);
+bool kap_node_recovers(const struct kap_node *n); /* the present message was processed before a restart */
 const struct kap_services *kap_node_services(const struct kap_node *n);
 void *kap_node_first_state(const struct kap_node *n); /* its state in the first lane, which outlives the others */
 struct kap_groups *kap_node_groups(const struct kap_node *n);

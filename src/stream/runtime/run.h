@@ -105,6 +105,7 @@ struct kap_shard {
     bool follows; /* a node wants to know the steps of messages */
     bool watched; /* the present message is timed, followed or recovered */
     enum kap_recovery_phase recovery;
+    bool is_overtaken;         /* in a recovery: a later point of the present one's series has an earlier time */
     bool overlaps;             /* see kap_held.overlaps; of the first */
     int64_t queried_ns;        /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */
     unsigned answers;          /* of a batch task: those that it has had only a part of so far */
@@ -157,7 +158,7 @@ enum kap_status kap_shard_new(struct kap_graph *g, struct kap_str task, const st
 /* A shard with those nodes only for which `per_group` is set, by index, and the groups of `first`, which must outlive it. */
 enum kap_status kap_shard_new_lane(struct kap_shard *first, const bool *per_group, struct kap_shard **ret,
                                    struct kap_error *err);
-void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase); /* also of its lanes */
+void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, bool is_overtaken); /* and its lanes */
 /* Closes all groups and nodes, children first. NULL is fine. */
 void kap_shard_free(struct kap_shard *s);
 struct kap_node *kap_shard_node(struct kap_shard *s, const char *name); /* NULL: none of that name */
