@@ -297,21 +297,20 @@ static bool is_ahead(const struct kap_node *n, const struct state *s, const stru
     return known->is_of_run && !began_before && is_raised_since(n, known);
 }
 
-/* Receivers have another level than that of the restored state's latest event. The events of a running replica are on their way. */
-static bool differs_from_topic(const struct kap_node *n, const struct group *of, const struct latest *known)
+/* Receivers have another level than that of the restored state's latest event. */
+static bool differs_from_topic(const struct group *of, const struct latest *known)
 {
-    return of->restored && known->time_ns != INT64_MIN && known->level != of->event_level &&
-           !kap_node_continues_replica(n);
+    return of->restored && known->time_ns != INT64_MIN && known->level != of->event_level;
 }
 
 /* A snapshot has more data than the topic, unless the topic has a later event. That event may have the same time: the recovery
  * of a batch is dated at the beginning of the next one. */
-static bool is_behind_topic(const struct kap_node *n, const struct group *of, const struct latest *known)
+static bool is_behind_topic(const struct group *of, const struct latest *known)
 {
     const int64_t last_ns = of->is == ALERTED ? of->alerted->last_ns : of->last_ns;
     if (!of->restored)
         return known->level != KAP_LEVEL_OK;
-    return known->time_ns > last_ns || (known->time_ns == last_ns && differs_from_topic(n, of, known));
+    return known->time_ns > last_ns || (known->time_ns == last_ns && differs_from_topic(of, known));
 }
 
 /* The first message of an ID: its level is that of the topic. */
@@ -325,8 +324,8 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
         return false;
     if (is_ahead(n, s, &known, time_ns))
         return true;
-    if (!is_behind_topic(n, of, &known)) {
-        if (differs_from_topic(n, of, &known)) { /* The next event makes up for those that were lost. */
+    if (!is_behind_topic(of, &known)) {
+        if (differs_from_topic(of, &known)) { /* The next event makes up for those that were lost. */
             (void)alert_alerted_of(n, s, of);
             of->event_level = known.level & 3U;
         }

@@ -547,6 +547,37 @@ static void duration_after_an_old_snapshot(void **state)
     world_close(&w);
 }
 
+/* The snapshot has the recovery at 2 s. `lost`: the topic lacks this recovery. Else it has a problem with the same time. */
+static void after_a_snapshot_that_differs(bool lost, const char *values, const char *events)
+{
+    static const char script[] =
+        "stream|from()|alert().id('x').crit(lambda: \"v\" > 2.0).stateChangesOnly().topic('t')";
+    KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
+    struct kap_error err;
+    struct world w;
+    world_open(&w);
+    struct kap_rig *rig = task(&w, script);
+    feed(rig, "m", 1, "3");
+    w.slow = lost;
+    feed(rig, "m", 2, "1");
+    kap_shard_save(kap_rig_shard(rig), &snapshot);
+    feed(rig, "m", 2, lost ? "_" : "3");
+    kap_rig_free(rig);
+    kap_buf_reset(&w.events);
+    rig = task(&w, script);
+    assert_int_equal(kap_shard_load(kap_rig_shard(rig), kap_buf_str(&snapshot), false, &err), KAP_OK);
+    feed(rig, "m", 3, values);
+    expect(&w, events);
+    kap_rig_free(rig);
+    world_close(&w);
+}
+
+static void receivers_get_the_level_if_a_snapshot_differs_from_the_topic(void **state)
+{
+    after_a_snapshot_that_differs(false, "3 1", "OK CRITICAL 4 2\n");
+    after_a_snapshot_that_differs(true, "1 1", "OK CRITICAL 3 0\n");
+}
+
 /* The events of a task that raises an alert with 1, then begins again without state and gets `values`. */
 static void after_lost_state(const char *nodes, const char *values, const char *events)
 {
@@ -923,6 +954,7 @@ int main(void)
         cmocka_unit_test(inhibition),
         cmocka_unit_test(restored_state),
         cmocka_unit_test(duration_after_an_old_snapshot),
+        cmocka_unit_test(receivers_get_the_level_if_a_snapshot_differs_from_the_topic),
         cmocka_unit_test(no_recovery_before_it_is_known),
         cmocka_unit_test(a_periodic_condition_on_a_count_continues_from_a_snapshot),
         cmocka_unit_test(a_changed_window_changes_no_level_until_it_is_full),
