@@ -14,9 +14,9 @@ void kap_occurrence_free(struct kap_occurrence *o)
         return;
     while (o->nsources)
         kap_source_remove(o, &o->sources[o->nsources - 1]);
-    kap_free(o->sources);
-    kap_free(o->receipts);
-    kap_free(o->escalations);
+    kap_small_free(o->sources);
+    kap_small_free(o->receipts);
+    kap_small_free(o->escalations);
     kap_free(o->acknowledged);
     kap_small_free(o);
 }
@@ -63,10 +63,10 @@ void kap_occurrence_set_level(struct kap_occurrence *o, enum kap_level level, in
     if (level != KAP_LEVEL_OK)
         return;
     o->ended_ns = KAP_MAX(time_ns, o->open_ns);
-    kap_free(KAP_STEAL(o->escalations));
+    kap_small_free(KAP_STEAL(o->escalations));
     o->nescalations = 0;
     if (o->nsources == 0) /* it stays in the list for an hour */
-        kap_free(KAP_STEAL(o->sources));
+        kap_small_free(KAP_STEAL(o->sources));
 }
 
 void kap_occurrence_set_acknowledged(struct kap_occurrence *o, struct kap_str by, struct kap_str note, int64_t since_ns)
@@ -78,10 +78,16 @@ void kap_occurrence_set_acknowledged(struct kap_occurrence *o, struct kap_str by
     o->acknowledged = a;
 }
 
-/* Most rows have one element in each array. */
+/* Most rows have one element in each array. They outlast the events of a burst, so from malloc they would keep its pages in use. */
 static void *with_room(void *v, size_t n, size_t size)
 {
-    return v && (n == 0 || (n & (n - 1)) != 0) ? v : kap_realloc(v, KAP_MAX(2 * n, (size_t)1) * size);
+    if (v && (n == 0 || (n & (n - 1)) != 0))
+        return v;
+    void *larger = kap_small_alloc(KAP_MAX(2 * n, (size_t)1) * size);
+    if (v)
+        memcpy(larger, v, n * size);
+    kap_small_free(v);
+    return larger;
 }
 
 struct kap_source *kap_source_add(struct kap_occurrence *o)
