@@ -459,12 +459,12 @@ static enum kap_status add_asker(struct kap_batches *b, const struct kap_graph_n
     return kap_batch_source_check_dbrps(source, dbrps, ndbrps, err);
 }
 
-/* The clock of another member may be ahead of this one. */
+/* The earlier queries may have followed the clock of another member, which is ahead of this one. */
 static int64_t first_time(const struct kap_batches *b, struct kap_batch_past past, int64_t anchor_ns, int64_t now_ns)
 {
-    if (past.queried_ns)
-        return KAP_MAX(past.queried_ns > now_ns + AHEAD_NS ? now_ns : past.queried_ns, anchor_ns);
-    return past.is_restart && b->opt.done_ns ? KAP_MIN(KAP_MAX(b->opt.done_ns, anchor_ns), now_ns) : now_ns;
+    const int64_t done_ns = past.queried_ns ? past.queried_ns : past.is_restart ? b->opt.done_ns : 0;
+    const int64_t after_ns = KAP_MAX(done_ns, anchor_ns);
+    return done_ns && after_ns <= now_ns + AHEAD_NS ? after_ns : now_ns;
 }
 
 /* A replica that takes the state before the first answer must make the same queries. */

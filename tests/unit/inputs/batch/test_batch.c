@@ -215,6 +215,25 @@ TEST(a_state_that_is_taken_before_the_first_answer_says_where_queries_begin)
     close_all();
 }
 
+TEST(a_restart_with_a_slower_clock_repeats_no_query)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    const struct kap_dbrp dbrp = { KAP_STR("d"), KAP_STR("r") };
+    struct kap_error err;
+    atomic_store(&now_ns, at("2020-01-01T00:00:08Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    kap_batches_free(t.batches);
+    t.batches = kap_batches_new(&(struct kap_batches_options){ t.engine, t.db, &test_clock, &kap_zone_utc,
+                                                               .done_ns = at("2020-01-01T00:00:10Z") });
+    OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, 0, (struct kap_batch_past){ .is_restart = true },
+                         &err),
+       &err);
+    atomic_store(&now_ns, at("2020-01-01T00:00:20Z"));
+    (void)wait_for(1);
+    asked(0, "00:00:20");
+    close_all();
+}
+
 TEST(no_state_is_taken_in_the_middle_of_an_answer)
 {
     const struct server_answer ok = { .status = 200, .body = ROW };
@@ -365,6 +384,7 @@ int main(void)
         cmocka_unit_test(late_ticks_are_asked_for_one_after_the_other),
         cmocka_unit_test(the_clock_of_a_cluster_goes_back_and_each_tick_is_asked_for_once),
         cmocka_unit_test(a_state_that_is_taken_before_the_first_answer_says_where_queries_begin),
+        cmocka_unit_test(a_restart_with_a_slower_clock_repeats_no_query),
         cmocka_unit_test(no_state_is_taken_in_the_middle_of_an_answer),
         cmocka_unit_test(ticks_that_are_too_late_are_left_out_and_it_is_said),
         cmocka_unit_test(an_answer_says_how_far_time_has_come),
