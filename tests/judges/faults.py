@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from members import DARK, FULL, Cluster, Member
 
+MERGE = 2  # seconds after a partition in which its sides become one view again
 RANKS = ('first', 'second', 'third', 'fourth', 'fifth')
 RECOVERY = {'kill': 'start', 'stop': 'start', 'freeze': 'thaw', 'fill': 'free'}
 KINDS = (*RECOVERY, 'dark', 'deafen', 'split', 'part', 'answer', 'remove', 'replace', 'roll', 'all')
@@ -92,7 +93,7 @@ class Stage:
     def step(self, what: str, *args: object) -> None:
         self.check_alive()
         struck, args = time.monotonic(), [self.rank.get(arg, arg) for arg in args]
-        if what in ('stop', 'kill', 'freeze') and self.split_at:
+        if what in ('stop', 'kill', 'freeze') and (self.split_at or any(struck < end + MERGE for _, end in self.splits)):
             self.ended_apart.add(args[0].name)
         if what in ('start', 'thaw') and args[0].name in self.ended_apart:
             self.ended_apart.remove(args[0].name)
