@@ -390,6 +390,33 @@ class Recovery(unittest.TestCase):
         self.write(['m,host=a v=0 4'])
         self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
 
+    def test_a_recovery_follows_a_problem_whose_state_was_not_stored(self):
+        """The disk has the problem as a pending event, and the state of the recovery before it."""
+        sink = self.sink()
+        self.make(ALERT % sink.url)
+        self.write(['m,host=a v=1 1', 'm,host=a v=0 2'])
+        self.levels(sink, 2)
+        wait_delivered(self.members)
+        for member in self.members:
+            member.stop()
+            shutil.copy(member.folder / 'data/alert.db', member.folder / 'earlier.db')
+        sink.status = 503
+        self.start_all()
+        self.write(['m,host=a v=1 3'])
+        for member in self.members:
+            wait_for('the event is pending', lambda m=member: m.stats('kapacitor_alerts')['pending'] == 1)
+        wait_stored(self.members)
+        self.kill_all()
+        for member in self.members:
+            member.start().stop()  # moves the write-ahead log into the database
+            with contextlib.closing(sqlite3.connect(member.folder / 'data/alert.db')) as db, db:
+                db.execute('ATTACH ? AS earlier', [str(member.folder / 'earlier.db')])
+                db.execute('REPLACE INTO state SELECT * FROM earlier.state WHERE length(topic) > 0')
+        sink.status = 200
+        self.start_all()
+        self.write(['m,host=a v=0 4'])
+        self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
+
     def test_the_next_member_continues_a_task_with_its_own_log(self):
         sink = self.sink()
         script = ALERT.replace('|alert()', "|stateCount(lambda: TRUE).as('n')|alert()").replace('"v" > 0', '"n" %% 2 == 0') % sink.url

@@ -518,7 +518,8 @@ void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_e
         pending_is_stored(d, e);
 }
 
-/* An event may be on the disk without the state that it led to. An alert node would then raise it again. */
+/* An event may be on the disk without the state that it led to. An alert node would then raise it again. The record follows
+ * the state: with the level before this event, the next one would count as no change. */
 void kap_delivery_loaded(struct kap_delivery *d)
 {
     for (const struct pending *e = d->pending.oldest; e && d->config.persist_states && d->io.state_from_event;
@@ -529,5 +530,11 @@ void kap_delivery_loaded(struct kap_delivery *d)
             continue;
         d->io.state_from_event(d->io.ctx, &e->ev);
         chain_changed(d, c, KAP_MIN(e->index, d->log.last + 1), e->ev.time_ns);
+        if (e->ev.derived)
+            continue;
+        struct source *s = source_of(d, e->ev.source);
+        struct record record = s->record;
+        record_accept(&record, &e->report, 0);
+        source_set_record(s, &record, KAP_MIN(e->index, d->log.last));
     }
 }

@@ -26,7 +26,8 @@ void sources_note_end(struct kap_delivery *d, const struct kap_delivery_event *e
     }
 }
 
-/* The level of a record is outdated if another run of the task has ended the problem, on the other side of a partition. */
+/* The level of a record counts only if the state of the ID agrees. Another run of the task may have changed that state on the
+ * other side of a partition, and after a crash the record may come from a member whose state was older. */
 bool source_knows(const struct kap_delivery *d, const struct source *s, const struct kap_delivery_event *ev,
                   const struct report *report)
 {
@@ -34,7 +35,7 @@ bool source_knows(const struct kap_delivery *d, const struct source *s, const st
         return false;
     return record_has(&s->record, report) ||
            (record_is_old(&s->record, report) &&
-            (report->level == 0 || !d->io.is_open || d->io.is_open(d->io.ctx, ev->topic, ev->id)));
+            (!d->io.is_open || d->io.is_open(d->io.ctx, ev->topic, ev->id) == (report->level != 0)));
 }
 
 struct report source_report(const struct kap_delivery *d, struct source *s, const struct kap_delivery_event *ev)
