@@ -139,11 +139,13 @@ static enum kap_status begin_segment(struct kap_seglog *log, struct kap_error *e
     if (log->opts.heads)
         log->opts.heads(log->opts.ctx, &head);
     KAP_AUTO_FREE char *path = kap_segment_path(log->opts.format, log->folder, log->last_number + 1, false);
-    log->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (log->fd < 0 || !kap_write_at(log->fd, 0, kap_buf_str(&head))) {
+    /* A kill must not leave an empty segment, which the next start would report as damaged. */
+    KAP_AUTO_FREE char *unnamed = kap_asprintf("%s/next", log->folder);
+    log->fd = open(unnamed, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (log->fd < 0 || !kap_write_at(log->fd, 0, kap_buf_str(&head)) || rename(unnamed, path) != 0) {
         (void)kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
         if (log->fd >= 0)
-            (void)unlink(path);
+            (void)unlink(unnamed);
         kap_close(&log->fd);
         return KAP_EIO;
     }
