@@ -19,7 +19,7 @@ struct kap_loop {
     pthread_cond_t finished;
     struct call *first, **last;
     bool stopped; /* guarded by the lock, as the next two */
-    bool ended;   /* kap_loop_run() has returned */
+    bool ended;   /* kap_loop_run() has returned, or will not be called */
     bool awake;   /* it will check the calls again before it sleeps, so it need not be woken */
 };
 
@@ -104,6 +104,28 @@ void kap_loop_run(struct kap_loop *l)
     kap_unlock(&l->lock);
     on_wake(&l->wake);
     kap_set_on_loop(false);
+}
+
+void kap_loop_refuse_calls(struct kap_loop *l)
+{
+    struct call *refused = NULL;
+    kap_lock(&l->lock);
+    l->ended = true;
+    for (l->last = &l->first; *l->last;) {
+        struct call *c = *l->last;
+        if (c->done) {
+            *l->last = c->next;
+            c->next = refused;
+            refused = c;
+        } else {
+            l->last = &c->next;
+        }
+    }
+    kap_unlock(&l->lock);
+    for (struct call *next; refused; refused = next) {
+        next = refused->next;
+        finish(l, refused, false);
+    }
 }
 
 static void stop_on_loop(void *arg)

@@ -19,6 +19,8 @@ uv_loop_t *kap_loop_uv(struct kap_loop *l);
 void kap_loop_run(struct kap_loop *l);   /* once, until kap_loop_stop() */
 void kap_loop_stop(struct kap_loop *l);  /* any thread */
 void kap_loop_drain(struct kap_loop *l); /* the loop's thread, after run: until no handle is open any more */
+/* For a loop that will not run, as after a start that has failed: kap_loop_call() fails, also for those who wait in it. */
+void kap_loop_refuse_calls(struct kap_loop *l);
 /* Runs fn(arg) on the loop, soon. */
 void kap_loop_post(struct kap_loop *l, kap_loop_fn fn, void *arg);
 /* Runs fn(arg) on the loop and waits for it; directly when called on the loop's own thread. False: the loop has

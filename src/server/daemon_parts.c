@@ -142,6 +142,8 @@ static void in_reverse(struct kap_daemon *d, const char *step, void (*fn)(struct
 
 void kap_daemon_end_parts(struct kap_daemon *d)
 {
+    if (d->loop)
+        kap_loop_refuse_calls(d->loop);
     in_reverse(d, "inputs and calendars", stop_part);
     in_reverse(d, "alert handlers", close_part);
     if (d->loop)

@@ -1,5 +1,6 @@
 #include "test.h"
 #include "base/loop.h"
+#include "base/thread.h"
 #include <pthread.h>
 
 struct counter {
@@ -69,6 +70,23 @@ TEST(the_thread_of_a_stopped_loop_can_join_a_caller)
     assert_int_equal(c.posted, 1);
 }
 
+TEST(a_loop_that_never_runs_releases_its_callers)
+{
+    for (int i = 0; i < 100; i++) { /* The caller may or may not wait already. */
+        struct counter c = { .loop = kap_loop_new() };
+        pthread_t thread;
+        kap_loop_post(c.loop, count_posted, &c);
+        assert_int_equal(pthread_create(&thread, NULL, late_caller, &c), 0);
+        if (i % 2)
+            kap_sleep(100000);
+        kap_loop_refuse_calls(c.loop);
+        pthread_join(thread, NULL);
+        kap_loop_post(c.loop, count_posted, &c);
+        kap_loop_free(c.loop);
+        assert_true(c.refused && c.called == 0 && c.posted == 2);
+    }
+}
+
 TEST(a_call_after_the_end_is_refused_instead_of_hanging)
 {
     struct counter c = { .loop = kap_loop_new() };
@@ -88,6 +106,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls_from_other_threads_run_and_are_waited_for),
         cmocka_unit_test(the_thread_of_a_stopped_loop_can_join_a_caller),
+        cmocka_unit_test(a_loop_that_never_runs_releases_its_callers),
         cmocka_unit_test(a_call_after_the_end_is_refused_instead_of_hanging),
     };
     return RUN_TESTS(tests);
