@@ -192,6 +192,11 @@ static bool gives(void *ctx, struct kap_str id)
     return kap_handover_gives(d->handover, id);
 }
 
+static void store_events(void *ctx)
+{
+    kap_alerts_await_stored(((struct kap_daemon *)ctx)->alerts);
+}
+
 static void saved(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
                   int64_t position_ns)
 {
@@ -266,6 +271,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->placed = placed;
     ret->seeks = seeks;
     ret->gives = gives;
+    ret->store_events = store_events;
     ret->saved = saved;
     ret->deleted = deleted;
     ret->in_step = changes_together;

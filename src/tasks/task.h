@@ -54,6 +54,8 @@ struct kap_tasks_options {
     /* A running task is not placed here any more. True: others take its state from here first, and kap_tasks_let_go()
      * ends it. Must not call back. NULL: never. */
     bool (*gives)(void *ctx, struct kap_str id);
+    /* Waits for a moment until the alert events so far are delivered or stored. On the timer of the checkpoints. May be NULL. */
+    void (*store_events)(void *ctx);
     /* A checkpoint was written. On the timer of the checkpoints. May be NULL. */
     void (*saved)(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
                   int64_t position_ns);
@@ -69,7 +71,7 @@ struct kap_tasks_options {
      * nodes take their levels from there. Unless `run_ns` is 0, also those of that run on other members; true: there are
      * other members. May be NULL. */
     bool (*reloads)(void *ctx, struct kap_str id, int64_t run_ns);
-    void *placed_ctx; /* of these eight */
+    void *placed_ctx; /* of these nine */
     /* Directory of the states of running tasks. They are saved by kap_tasks_stop(), before a reload, and every
      * interval (0: only then), and used at the next start. Borrowed. NULL: states are not kept. */
     const char *checkpoints;

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #define GATHER_NS (100 * KAP_MS) /* for other tasks that start */
+enum { SAVED_TOGETHER = 64, SAVED_TOGETHER_BYTES = 4 << 20 };
 
 static bool keeps(const struct kap_tasks *t)
 {
@@ -155,43 +156,74 @@ static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint6
     return st == KAP_OK ? KAP_ENOTFOUND : KAP_ESTATE;
 }
 
-/* The state is copied on the task's worker, part by part, and written here. A task that was stopped meanwhile, or
- * started anew, must not find it. */
-static void save(struct kap_tasks *t, struct kap_str id, bool also_unchanged)
+struct saving { /* a checkpoint that is written, and not committed */
+    struct kap_str id;
+    struct kap_running running;
+    uint64_t moves;
+    enum kap_status status; /* KAP_ENOTFOUND: the task has no state */
+    char *temporary;
+    struct kap_buf state;
+    int64_t position_ns;
+};
+
+/* The state is copied on the task's worker, part by part, and written here. False: the latest checkpoint stays. */
+static bool begin_saving(struct kap_tasks *t, struct kap_str id, bool also_unchanged, struct saving *ret)
 {
-    KAP_AUTO_BUF struct kap_buf state = { 0 };
-    KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
-    const struct kap_running r = kap_tasks_running(t, id);
-    const uint64_t moves = r.graph == 0 ? 0 : kap_engine_task_moves(t->opt.engine, id);
-    if (moves == 0 || (moves == r.saved_moves && !also_unchanged))
-        return;
-    int64_t position_ns = 0;
-    enum kap_status st = write_state(t, id, r.graph, &temporary, t->opt.saved ? &state : NULL, &position_ns, &err);
-    if (st == KAP_ESTATE) /* the latest checkpoint stays */
-        return;
+    *ret = (struct saving){ .id = id, .running = kap_tasks_running(t, id) };
+    ret->moves = ret->running.graph == 0 ? 0 : kap_engine_task_moves(t->opt.engine, id);
+    if (ret->moves == 0 || (ret->moves == ret->running.saved_moves && !also_unchanged))
+        return false;
+    ret->status = write_state(t, id, ret->running.graph, &ret->temporary, t->opt.saved ? &ret->state : NULL,
+                              &ret->position_ns, &err);
+    if (ret->status == KAP_OK || ret->status == KAP_ENOTFOUND)
+        return true;
+    if (ret->status != KAP_ESTATE)
+        log_failure("task's state is not kept", id, &err);
+    kap_buf_done(&ret->state);
+    kap_free(ret->temporary);
+    return false;
+}
+
+/* A task that was stopped meanwhile, or started anew, must not find the checkpoint. */
+static void commit(struct kap_tasks *t, const struct saving *s)
+{
+    struct kap_error err;
+    enum kap_status st = KAP_OK;
     kap_lock(&t->change);
-    const bool same = kap_tasks_running(t, id).generation == r.generation;
-    if (st == KAP_ENOTFOUND) {
-        if (same) {
-            kap_checkpoint_remove(t->opt.checkpoints, id);
-            set_saved(t, id, moves);
-        }
-        kap_unlock(&t->change);
-        return;
-    }
-    if (st == KAP_OK && same) {
-        st = kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err);
-        if (st == KAP_OK)
-            set_saved(t, id, moves);
-    } else if (st == KAP_OK) {
-        kap_checkpoint_abandon(temporary);
-    }
+    const bool same = kap_tasks_running(t, s->id).generation == s->running.generation;
+    if (same && s->status == KAP_OK)
+        st = kap_checkpoint_commit(t->opt.checkpoints, s->id, s->temporary, &err);
+    else if (same)
+        kap_checkpoint_remove(t->opt.checkpoints, s->id);
+    else if (s->status == KAP_OK)
+        kap_checkpoint_abandon(s->temporary);
+    if (same && st == KAP_OK)
+        set_saved(t, s->id, s->moves);
     kap_unlock(&t->change);
     if (st != KAP_OK)
-        log_failure("task's state is not kept", id, &err);
-    else if (t->opt.saved)
-        t->opt.saved(t->opt.placed_ctx, id, r.run_ns, r.graph, kap_buf_str(&state), position_ns);
+        log_failure("task's state is not kept", s->id, &err);
+    else if (s->status == KAP_OK && t->opt.saved)
+        t->opt.saved(t->opt.placed_ctx, s->id, s->running.run_ns, s->running.graph, kap_buf_str(&s->state),
+                     s->position_ns);
+}
+
+struct savings { /* they wait together for their alert events */
+    struct saving v[SAVED_TOGETHER];
+    size_t n, bytes;
+};
+
+/* After a crash no task raises the events that its checkpoint contains, so these must be stored first. */
+static void commit_all(struct kap_tasks *t, struct savings *all)
+{
+    if (all->n > 0 && t->opt.store_events)
+        t->opt.store_events(t->opt.placed_ctx);
+    for (struct saving *s = all->v; s < all->v + all->n; s++) {
+        commit(t, s);
+        kap_buf_done(&s->state);
+        kap_free(s->temporary);
+    }
+    all->n = all->bytes = 0;
 }
 
 /* Without the change lock, which the thread that hangs may hold. */
@@ -253,11 +285,17 @@ static void save_all(struct kap_tasks *t, bool only_new, bool also_unchanged)
 {
     size_t n;
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
-    for (size_t i = 0; i < n; i++) {
-        if (v[i]->enabled && !t->ending && !(only_new && kap_tasks_running(t, v[i]->id).saved_moves))
-            save(t, v[i]->id, also_unchanged);
-        kap_definition_unref(v[i]);
+    KAP_AUTO_FREE struct savings *all = KAP_NEW(struct savings);
+    for (size_t i = 0; i < n && !t->ending; i++) {
+        if (v[i]->enabled && !(only_new && kap_tasks_running(t, v[i]->id).saved_moves) &&
+            begin_saving(t, v[i]->id, also_unchanged, &all->v[all->n]))
+            all->bytes += all->v[all->n++].state.n;
+        if (all->n == SAVED_TOGETHER || all->bytes >= SAVED_TOGETHER_BYTES)
+            commit_all(t, all);
     }
+    commit_all(t, all);
+    for (size_t i = 0; i < n; i++)
+        kap_definition_unref(v[i]);
     kap_free(v);
 }
 

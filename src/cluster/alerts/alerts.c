@@ -376,6 +376,23 @@ void kap_alerts_flush(struct kap_alerts *a)
         kap_log(KAP_LOG_ERROR, "alert", "pending alert events could not be stored", kap_kv_s("err", err.msg));
 }
 
+static void store_if_needed(void *alerts)
+{
+    struct kap_alerts *a = alerts;
+    if (!a->closed && kap_delivery_stats(a->delivery).will_store)
+        kap_alerts_store(a);
+}
+
+/* A disk that fails is reported by the outbox. */
+void kap_alerts_await_stored(struct kap_alerts *a)
+{
+    struct kap_error ignored;
+    (void)kap_alerts_await_logged(a);
+    if (kap_loop_call(a->opts.loop, store_if_needed, a) && kap_alert_db_has_queued(a->db) &&
+        !kap_alert_db_failing(a->db))
+        (void)kap_alert_db_flush(a->db, &ignored);
+}
+
 void kap_alerts_close(struct kap_alerts *a)
 {
     if (!a || a->closed)

@@ -194,6 +194,7 @@ struct server {
     struct kap_engine *engine;
     struct kap_tasks *tasks;
     int64_t interval_ns;
+    _Atomic bool events_wait, is_waiting; /* see store_events() */
     pthread_mutex_t lock;
     struct kap_buf seen; /* under the lock: the latest result of httpOut */
 };
@@ -225,6 +226,13 @@ static int64_t mono(void *ctx)
 }
 static const struct kap_clock clock_of_test = { wall, mono, NULL };
 
+static void store_events(void *server)
+{
+    struct server *s = server;
+    while ((s->is_waiting = s->events_wait))
+        usleep(1000);
+}
+
 static void open_tasks(struct server *s)
 {
     struct kap_error err;
@@ -241,6 +249,8 @@ static void open_tasks(struct server *s)
                                            .engine = s->engine,
                                            .registry = &registry,
                                            .clock = &clock_of_test,
+                                           .store_events = store_events,
+                                           .placed_ctx = s,
                                            .checkpoints = dir,
                                            .checkpoint_interval_ns = s->interval_ns };
     OK(kap_tasks_new(&opt, &s->tasks, &err), &err);
@@ -367,6 +377,27 @@ TEST(a_crash_goes_on_from_the_last_checkpoint)
     count_on(s, 3);
     restart(s, false); /* since then nothing was written */
     count_on(s, 3);
+}
+
+TEST(a_checkpoint_counts_only_when_its_events_are_stored)
+{
+    struct server *s = *cmocka_state;
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    struct kap_error err;
+    s->interval_ns = 1000000;
+    s->events_wait = true;
+    restart(s, true);
+    create(s, "{\"id\": \"a\", " DBRP SUMS("v") ", \"status\": \"enabled\"}");
+    count_on(s, 1);
+    for (int i = 0; i < 10000 && !s->is_waiting; i++)
+        usleep(1000);
+    const bool has_waited = s->is_waiting &&
+                            kap_checkpoint_read(dir, KAP_STR("a"), 0, &state, &changed, &err) != KAP_OK;
+    s->events_wait = false;
+    assert_true(has_waited);
+    for (int i = 0; i < 10000 && !is_saved(s); i++)
+        usleep(1000);
+    assert_true(is_saved(s));
 }
 
 #define SCRIPT(text) "\"script\": \"stream|from()" text "|httpOut('out')\""
@@ -568,6 +599,7 @@ int main(void)
         FILES(a_directory_that_cannot_be_made_is_named),
         CASE(a_restart_goes_on_where_it_stopped),
         CASE(a_crash_goes_on_from_the_last_checkpoint),
+        CASE(a_checkpoint_counts_only_when_its_events_are_stored),
         CASE(a_reload_keeps_state_and_disabling_loses_it),
         CASE(what_did_not_change_in_a_task_goes_on_with_its_state),
         CASE(state_is_of_the_script_that_ran),
