@@ -41,16 +41,12 @@ static bool continues_previous(const struct group *g, const struct kap_point *p)
     return g->is == ALERTED && g->alerted->seen_ns == p->time_ns;
 }
 
-/* Whether a point that cannot be evaluated is ignored. */
-static bool keeps_level(const struct kap_node *n, const struct state *s)
-{
-    return s->keeps_level || (alert_replays(n) && kap_node_input_is_incomplete(n));
-}
-
-/* A replica of the previous run has sent an event for this message or a later one. */
+/* A replica of the previous run has sent an event for this message or a later one. Or the message is replayed without the
+ * response that its level may depend on. */
 static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
 {
-    return kap_node_recovers(n) && !alert_replays(n) && alert_is_recorded(n, s, sub, time_ns);
+    return kap_node_recovers(n) &&
+           (alert_replays(n) ? kap_node_input_is_incomplete(n) : alert_is_recorded(n, s, sub, time_ns));
 }
 
 static void send_event(struct kap_node *n, struct state *s, struct group *of, const struct kap_group *kg,
@@ -73,7 +69,7 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
     alert_follow_end(n, s, g, sub);
     const bool is_ignored = !alert_level_of(n, s, p, alert_current_level(g), &v.level) &&
-                            (keeps_level(n, s) || continues_previous(g, p));
+                            (s->keeps_level || continues_previous(g, p));
     if (is_ignored)
         v.level = alert_current_level(g);
     else if (lacks_past(n, s, g, sub->group, &v, p->time_ns))
@@ -185,8 +181,7 @@ static const struct kap_point *level_of_batch(struct kap_node *n, struct state *
     const struct kap_point *chosen = NULL;
     for (size_t i = 0; i < s->batch.n; i++) {
         enum kap_level l;
-        const bool is_ignored = !alert_level_of(n, s, s->batch.points[i], alert_current_level(g), &l) &&
-                                keeps_level(n, s);
+        const bool is_ignored = !alert_level_of(n, s, s->batch.points[i], alert_current_level(g), &l) && s->keeps_level;
         lowest = KAP_MIN(lowest, is_ignored ? alert_current_level(g) : l);
         if (!is_ignored && (l > highest || !chosen)) {
             highest = l;

@@ -45,7 +45,8 @@ bool kap_node_input_is_incomplete(const struct kap_node *n)
 {
     for (const struct kap_graph_node *up = n->gn; up->nparents == 1;) {
         up = up->parents[0];
-        if (up->type->run->may_repeat && handling(&n->shard->nodes[up->index]) == KAP_PAST_PASSES)
+        if (up->type->run->adds_response && up->type->run->adds_response(up) &&
+            handling(&n->shard->nodes[up->index]) == KAP_PAST_PASSES)
             return true;
     }
     return false;
