@@ -298,7 +298,8 @@ class Recovery(unittest.TestCase):
     def test_a_crash_ends_no_alert_on_the_status_of_a_request(self):
         endpoint, sink = Endpoint(lambda request: 500), self.sink()
         self.addCleanup(endpoint.close)
-        script = ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').codeField('code')|alert()").replace('"v" > 0', '"code" == 500')
+        script = ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').codeField('code')|default().field('code', 200)|alert()")
+        script = script.replace('"v" > 0', '"code" == 500')
         self.make(script % sink.url, names=('serverA',))
         self.write(['m,host=a v=1 1', 'm,host=a v=1 2'])
         self.levels(sink, 1)
@@ -341,6 +342,18 @@ class Recovery(unittest.TestCase):
         self.start_all()
         self.write(['m,host=a v=0 4'])
         self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
+
+    def test_alerts_with_one_time_continue_after_all_members_have_restarted_in_turn(self):
+        sink = self.sink()
+        self.make(ALERT % sink.url)
+        self.write([f'm,host=a v={1 - n % 2},n={n} 1' for n in range(4)])
+        self.levels(sink, 4)
+        for member in self.members:
+            member.stop()
+            member.start()
+            self.await_task()
+        self.write(['m,host=a v=1,n=4 1', 'm,host=a v=0,n=5 2'])
+        self.assertEqual(self.levels(sink, 6), [('a', 'CRITICAL'), ('a', 'OK')] * 3)
 
     def test_a_late_point_keeps_the_last_word(self):
         sink = self.sink()

@@ -48,9 +48,10 @@ struct kap_event {
     /* Its order in the replica that raised it. In a cluster it is the cluster's clock at that entry. 0: no node has raised it. */
     uint64_t sequence;
     const struct kap_sym *rule; /* of its alert node (alerts/state/rule.h); NULL: not known. Not in the binary form */
-    /* See struct kap_delivery_event for these three. They are not in the binary form. */
+    /* See struct kap_delivery_event for these four. They are not in the binary form. */
     int64_t batch_ns, after_ns;
     uint16_t replica;
+    bool is_of_entry;
     /* content */
     enum kap_level previous; /* of the latest notification; */
     enum kap_level before;   /* of the topic, set there */

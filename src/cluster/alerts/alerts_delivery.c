@@ -18,6 +18,8 @@ struct kap_delivery_event alerts_delivery_event(struct kap_event *ev)
                                         .time_ns = ev->time_ns,
                                         .batch_ns = ev->batch_ns,
                                         .after_ns = ev->after_ns,
+                                        .raised_ns = (int64_t)ev->sequence,
+                                        .is_of_entry = ev->is_of_entry,
                                         .replica = derived ? 0 : ev->replica,
                                         .is_single = ev->replayed && !derived,
                                         .level = (int32_t)ev->level,

@@ -475,9 +475,11 @@ static void recall_record(struct kap_delivery *d, const struct kap_delivery_even
 {
     if (latest->derived || d->log.nterms == 0 || index == 0 || index > d->log.last)
         return;
-    const struct record record = {
-        .message_ns = latest->time_ns, .newest = { latest->time_ns, 1 }, .level = (int8_t)latest->level, .known = true
-    };
+    const struct record record = { .message_ns = latest->time_ns,
+                                   .raised_ns = latest->raised_ns,
+                                   .newest = { latest->time_ns, 1 },
+                                   .level = (int8_t)latest->level,
+                                   .known = true };
     source_set_record(source_of(d, latest->source), &record, index);
 }
 
@@ -500,6 +502,7 @@ void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_e
     log_note_restart(d);
     struct report report = { .at = { ev->time_ns, ev->nth + 1 },
                              .message_ns = ev->time_ns,
+                             .raised_ns = ev->raised_ns,
                              .level = ev->level,
                              .previous = ev->previous,
                              .tells_changes = ev->tells_changes };

@@ -41,6 +41,8 @@ struct kap_delivery_event {
     int64_t time_ns; /* of the data */
     int64_t batch_ns,
         after_ns; /* the times of its batch, and of the source's previous event; 0: it has none, or it is not known */
+    int64_t raised_ns; /* by the cluster's clock */
+    bool is_of_entry;  /* that is the time of the input's entry, and so equal on all replicas */
     int32_t level, previous;
     uint16_t replica; /* changes when the task starts again on this member */
     bool is_single;   /* no other member raises it */

@@ -30,6 +30,7 @@ void put_record(struct kap_buf *b, const struct source *s)
     put_signed(b, r->newest.time_ns);
     put_number(b, r->newest.n);
     put_signed(b, r->message_ns);
+    put_signed(b, r->raised_ns);
     put_number(b, r->is_of_batch);
     put_signed(b, r->level);
     put_number(b, r->total);
@@ -42,6 +43,7 @@ struct source *get_record(struct kap_delivery *d, struct reader *r, struct recor
     ret->newest.time_ns = get_signed(r);
     ret->newest.n = (uint32_t)get_number(r);
     ret->message_ns = get_signed(r);
+    ret->raised_ns = get_signed(r);
     ret->is_of_batch = get_number(r) != 0;
     ret->level = (int8_t)get_signed(r);
     ret->total = (uint32_t)get_number(r);

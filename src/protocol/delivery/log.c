@@ -198,6 +198,7 @@ void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const str
     put_number(b, (uint64_t)report->at.time_ns - (uint64_t)ev->time_ns);
     put_number(b, (uint64_t)report->message_ns - (uint64_t)ev->time_ns);
     put_number(b, report->at.n);
+    put_word(b, (uint64_t)report->raised_ns);
     put_number(b, ev->nth);
     put_signed(b, report->level);
     put_signed(b, report->previous);
@@ -218,6 +219,7 @@ void get_event(struct reader *r, struct kap_delivery_event *ev, struct report *r
     *report = (struct report){ .at.time_ns = (int64_t)((uint64_t)ev->time_ns + get_number(r)) };
     report->message_ns = (int64_t)((uint64_t)ev->time_ns + get_number(r));
     report->at.n = (uint32_t)get_number(r);
+    report->raised_ns = (int64_t)get_word(r);
     ev->nth = (uint32_t)get_number(r);
     report->level = ev->level = (int32_t)get_signed(r);
     report->previous = ev->previous = (int32_t)get_signed(r);

@@ -45,10 +45,12 @@ static bool follows(const struct record *r, const struct kap_delivery_event *ev,
 {
     if (r->is_of_batch && ev->batch_ns && ev->batch_ns != r->message_ns)
         return ev->batch_ns > r->message_ns;
+    /* A later entry alone shows nothing: after a restart of all members it may repeat old points. */
+    const bool is_of_later_entry = ev->is_of_entry && r->raised_ns && ev->raised_ns > r->raised_ns;
     if (!ev->after_ns || ev->after_ns != r->message_ns || ev->previous != r->level)
-        return is_quiet && ev->time_ns > r->message_ns;
+        return is_of_later_entry ? ev->time_ns >= r->message_ns : is_quiet && ev->time_ns > r->message_ns;
     /* Its previous event looks like the latest accepted one. Of several events with one time, it may be an earlier one. */
-    return ev->time_ns != ev->after_ns || (r->newest.n == 1 && is_quiet);
+    return ev->time_ns != ev->after_ns || is_of_later_entry || (r->newest.n == 1 && is_quiet);
 }
 
 /* The recovery of a batch has the time at which the next batch begins. */
@@ -99,6 +101,7 @@ void record_accept(struct record *r, const struct report *report, uint64_t index
 {
     r->newest = report->at;
     r->message_ns = report->message_ns;
+    r->raised_ns = report->raised_ns;
     r->is_of_batch = report->is_of_batch;
     r->level = (int8_t)report->level;
     r->index = (uint32_t)index;

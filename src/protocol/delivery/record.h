@@ -21,13 +21,14 @@ struct report {
     struct output_id at;
     uint32_t ordinal;   /* number of this event among the accepted ones of its source, from 1; 0: not accepted yet */
     int64_t message_ns; /* the time of the point or batch that has caused it */
+    int64_t raised_ns;  /* see struct kap_delivery_event */
     int32_t level, previous;
     bool tells_changes, derived, is_of_batch;
 };
 
 /* The latest accepted event of a source. There may be hundreds of thousands. */
 struct record {
-    int64_t message_ns;
+    int64_t message_ns, raised_ns;
     struct output_id newest;
     uint32_t index; /* the log entry of the latest change: see record_index() */
     uint32_t total; /* number of accepted events */

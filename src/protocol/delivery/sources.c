@@ -43,6 +43,7 @@ struct report source_report(const struct kap_delivery *d, struct source *s, cons
     const bool is_single = ev->is_single || (d->nlisted == 0 && d->view.role == LEADS);
     struct report report = { .at = record_next(&s->record, &s->own, ev),
                              .message_ns = ev->batch_ns ? ev->batch_ns : ev->time_ns,
+                             .raised_ns = ev->raised_ns,
                              .level = ev->level,
                              .previous = ev->previous,
                              .tells_changes = ev->tells_changes && !is_single && has_rule(d, KAP_DELIVERY_LEVEL),

@@ -319,8 +319,6 @@ void kap_index_remove(struct kap_index *ix, struct kap_branch *b);
 size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, struct kap_branch ***ret);
 
 /* ordered.c */
-/* Nodes on this thread get this time from their clock; 0: the present. Returns the value before. */
-int64_t kap_pin_time(int64_t time_ns);
 int64_t kap_engine_now(const struct kap_engine *e);
 
 /* recovery.c */

@@ -7,15 +7,6 @@
 
 /* ---- the clock ---- */
 
-static _Thread_local int64_t pinned_ns;
-
-int64_t kap_pin_time(int64_t time_ns)
-{
-    const int64_t before_ns = pinned_ns;
-    pinned_ns = time_ns;
-    return before_ns;
-}
-
 int64_t kap_engine_now(const struct kap_engine *e)
 {
     return kap_engine_is_ordered(e) ? kap_clock_mono(e->clock) + e->ahead_ns : kap_clock_wall(e->clock);
@@ -23,6 +14,7 @@ int64_t kap_engine_now(const struct kap_engine *e)
 
 static int64_t wall_for_nodes(void *engine)
 {
+    const int64_t pinned_ns = kap_pinned_time();
     return pinned_ns ? pinned_ns : kap_engine_now(engine);
 }
 

@@ -67,6 +67,20 @@ struct kap_groups *kap_node_groups(const struct kap_node *n)
     return n->shard->groups;
 }
 
+static _Thread_local int64_t pinned_ns;
+
+int64_t kap_pin_time(int64_t time_ns)
+{
+    const int64_t before_ns = pinned_ns;
+    pinned_ns = time_ns;
+    return before_ns;
+}
+
+int64_t kap_pinned_time(void)
+{
+    return pinned_ns;
+}
+
 int64_t kap_node_now(const struct kap_node *n)
 {
     return kap_clock_wall(n->shard->services->clock);

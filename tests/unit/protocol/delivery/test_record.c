@@ -52,6 +52,7 @@ static bool raises(struct record *r, struct pace *own, const struct record_conte
     ev.replica++;
     struct report report = { .at = record_next(r, own, &ev),
                              .message_ns = ev.batch_ns ? ev.batch_ns : ev.time_ns,
+                             .raised_ns = ev.raised_ns,
                              .level = ev.level,
                              .is_of_batch = ev.batch_ns != 0 };
     if (record_has(r, &report) && own->state != PACE_IN_STEP)
@@ -113,6 +114,29 @@ TEST(a_new_replica_may_continue_at_the_same_data_time)
     assert_true(raises(&r, &donor, &busy, ok));
     assert_false(raises(&r, &behind, &busy, ok));
     assert_true(raises(&r, &ahead, &busy, EVENT(.time_ns = 10, .level = 3))); /* It has no state. */
+}
+
+/* The n-th event of a source whose points all have the same time. `after_ns`: 0 for an alert without stateChangesOnly(). */
+static struct kap_delivery_event at_one_time(int n, int64_t after_ns)
+{
+    return EVENT(.time_ns = 10, .after_ns = n > 1 ? after_ns : 0, .level = n % 2, .previous = (n - 1) % 2,
+                 .raised_ns = 100 + n, .is_of_entry = true);
+}
+
+TEST(entries_order_the_events_of_one_time_for_a_replica_with_a_transferred_state)
+{
+    for (int64_t after_ns = 0; after_ns <= 10; after_ns += 10) {
+        for (int first = 2; first <= 5; first++) {
+            struct record r = { 0 };
+            struct pace donor = { 0 }, taker = { .state = PACE_UNSURE };
+            for (int n = 1; n <= 4; n++)
+                assert_true(raises(&r, &donor, &busy, at_one_time(n, after_ns)));
+            for (int n = first; n <= 7; n++)
+                assert_int_equal(raises(&r, &taker, &busy, at_one_time(n, after_ns)), n > 4);
+            for (int n = 5; n <= 8; n++)
+                assert_int_equal(raises(&r, &donor, &busy, at_one_time(n, after_ns)), n > 7);
+        }
+    }
 }
 
 TEST(a_task_that_starts_again_repeats_nothing)
@@ -196,6 +220,7 @@ int main(void)
         cmocka_unit_test(a_replica_with_a_transferred_state_continues_after_a_late_point),
         cmocka_unit_test(overlapping_batches_have_events_for_the_same_point),
         cmocka_unit_test(a_new_replica_may_continue_at_the_same_data_time),
+        cmocka_unit_test(entries_order_the_events_of_one_time_for_a_replica_with_a_transferred_state),
         cmocka_unit_test(a_task_that_starts_again_repeats_nothing),
         cmocka_unit_test(a_time_ahead_of_the_clock_holds_nothing_back),
         cmocka_unit_test(each_change_counts_once_in_order),
