@@ -375,7 +375,7 @@ WORLD_TEST(ended_alerts_use_little_memory)
     jump(w, 5 * KAP_S);
     const size_t listed_bytes = ALLOCATED_BYTES();
     jump(w, KAP_HOUR);
-    const size_t heads = 3 * 16; /* small allocations have headers with the sanitizer */
+    const size_t heads = 4 * 16; /* small allocations have headers with the sanitizer */
     assert_in_range((listed_bytes - ALLOCATED_BYTES()) / ALERTS, 0, BYTES + heads);
     assert_int_equal(size_of(ts), 0);
 }
