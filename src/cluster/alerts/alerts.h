@@ -42,8 +42,8 @@ void kap_alerts_stay(struct kap_alerts *a); /* after a drain: the member stays i
 /* Waits until the log has the events that this member's tasks have raised so far. False: that takes too long. Any thread but the
  * loop's. */
 bool kap_alerts_await_logged(struct kap_alerts *a);
-void kap_alerts_await_stored(
-    struct kap_alerts *a); /* The same, and until this member's disk has those that are pending. */
+/* The same, and then until this member's disk has those that are pending. */
+void kap_alerts_await_stored(struct kap_alerts *a);
 /* Before the end: kap_alerts_store() passes all pending events and states to the outbox, on the loop's thread.
  * kap_alerts_flush() waits until they are on disk. */
 void kap_alerts_store(struct kap_alerts *a);
