@@ -265,14 +265,14 @@ class Recovery(unittest.TestCase):
         wait_for('the last request', lambda: 4 in posted, 30)
         self.assertEqual(posted, [1, 2, 2, 3, 4])
 
-    def alerts_after_a_crash(self, sent, unsent, pause_s=0):
+    def alerts_after_a_crash(self, sent, unsent, pause_s=0, script=ALERT):
         """The task of a single server is killed between these points of one host, each a value and a time. Returns the levels and
         times that arrive."""
         was_killed, is_hanging, sink = threading.Event(), threading.Event(), self.sink()
         endpoint = Endpoint(lambda request: is_hanging.set() or was_killed.wait(60) and 204)
         self.addCleanup(endpoint.close)
         self.addCleanup(was_killed.set)
-        self.make(f"stream|from().measurement('hang')|httpPost('{endpoint.url}').timeout(60s)\n" + ALERT % sink.url, names=('serverA',))
+        self.make(f"stream|from().measurement('hang')|httpPost('{endpoint.url}').timeout(60s)\n" + script % sink.url, names=('serverA',))
         self.write([f'm,host=a v={v} {t}' for v, t in sent] + ['hang v=1 1'] + [f'm,host=a v={v} {t}' for v, t in unsent[:-1]])
         wait_for('the task hangs', is_hanging.is_set)
         time.sleep(pause_s)
@@ -295,10 +295,20 @@ class Recovery(unittest.TestCase):
         sent, unsent = [(1, 10), (0, 20), (1, 15)], [(0, 15), (1, 30), (0, 5), (1, 40), (0, 35)]
         self.assertEqual(self.alerts_after_a_crash(sent, unsent), sent + unsent)
 
+    def test_a_crash_loses_no_alerts_that_do_not_read_the_status_of_a_request(self):
+        script = ALERT.replace('|alert()', f"|httpPost('{self.sink().url}').codeField('code')|where(lambda: \"v\" >= 0)|alert()")
+        self.assertEqual(self.alerts_after_a_crash([(1, 1)], [(0, 2), (1, 3)], script=script), [(1, 1), (0, 2), (1, 3)])
+
     def test_a_crash_ends_no_alert_on_the_status_of_a_request(self):
+        self.crash_with_an_alert_on_a_status('')
+
+    def test_a_crash_ends_no_alert_on_a_status_that_has_passed_a_union(self):
+        self.crash_with_an_alert_on_a_status("|union(stream|from().measurement('m').groupBy('host')|where(lambda: FALSE))")
+
+    def crash_with_an_alert_on_a_status(self, between):
         endpoint, sink = Endpoint(lambda request: 500), self.sink()
         self.addCleanup(endpoint.close)
-        script = ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').codeField('code')|default().field('code', 200)|alert()")
+        script = ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').codeField('code'){between}|default().field('code', 200)|alert()")
         script = script.replace('"v" > 0', '"code" == 500')
         self.make(script % sink.url, names=('serverA',))
         self.write(['m,host=a v=1 1', 'm,host=a v=1 2'])
@@ -306,6 +316,7 @@ class Recovery(unittest.TestCase):
         wait_delivered(self.members)
         wait_stored(self.members)
         self.kill_all()
+        (self.members[0].folder / 'data/checkpoints/t.checkpoint').unlink(missing_ok=True)  # The first one may have all points.
         self.start_all()
         self.write(['m,host=a v=1 3', 'm,host=marker v=1 3'])
         wait_for('the marker', lambda: any(d.event['id'] == 'marker' for d in sink.all()))

@@ -68,6 +68,7 @@ struct compiled { /* expressions and templates */
     struct kap_lambda *when;
     struct kap_lambda_state *when_state;
     struct kap_alert_texts texts;
+    bool reads_response;                           /* see alert_reads_response() */
     uint16_t replica;                              /* of its events */
     const struct kap_sym *topic, *category, *rule; /* of events */
 };
@@ -156,9 +157,11 @@ bool alert_keeps_level(const struct kap_graph_node *alert);
 /* alert_run.c */
 extern const struct kap_node_run alert_run;
 
-/* alert_needs.c: for kap_node_run */
+/* alert_needs.c; the first two are for kap_node_run */
 void alert_needs(const struct kap_graph_node *node, struct kap_columns *c);
 void alert_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx);
+/* Whether its level may depend on a field with the response of another system: see kap_node_run.response_field. */
+bool alert_reads_response(const struct kap_graph_node *alert);
 
 /* alert_open.c */
 enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *err);
@@ -191,6 +194,7 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
                  struct kap_str id, int64_t time_ns);
 /* The task processes points of the input log that it had processed before a crash. */
 bool alert_replays(const struct kap_node *n);
+bool alert_lacks_response(const struct kap_node *n, const struct state *s); /* for such a point, and needs it */
 /* For an event of such a point. True: it is not sent again, and the state is as if it had been. */
 bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                         const struct kap_alert_verdict *v, struct kap_str id);

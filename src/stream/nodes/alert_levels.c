@@ -254,6 +254,12 @@ bool alert_replays(const struct kap_node *n)
     return n->shard->recovery != KAP_RECOVERY_NONE;
 }
 
+/* Requests are made again only while other members know which of them have a response. */
+bool alert_lacks_response(const struct kap_node *n, const struct state *s)
+{
+    return s->compiled->reads_response && n->shard->recovery != KAP_RECOVERY_MOVED;
+}
+
 /* The topic has only the latest event of an ID. It lacks the event that follows this one, and one with a later time. But a later
  * time shows nothing if a late point follows, as that point may have caused the topic's event. */
 static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *v, const struct latest *known)

@@ -1,5 +1,6 @@
 #include "stream/nodes/alert_needs.h"
 
+#include "base/mem.h"
 #include "stream/nodes/alert_impl.h"
 
 #include <ctype.h>
@@ -81,4 +82,29 @@ void alert_needs(const struct kap_graph_node *node, struct kap_columns *c)
     add_template(c, cfg->message);
     add_template(c, cfg->details);
     kap_columns_below(node, c);
+}
+
+/* A node without expressions may compute its results from any field. */
+bool alert_reads_response(const struct kap_graph_node *alert)
+{
+    KAP_AUTO_FREE bool *is_above = KAP_ARRAY(bool, alert->graph->n);
+    struct kap_columns read = { 0 };
+    bool reads = false;
+    is_above[alert->index] = true;
+    for (size_t i = alert->index + 1; i-- > 0 && !reads;) {
+        const struct kap_graph_node *node = alert->graph->nodes[i];
+        const struct kap_node_run *run = node->type->run;
+        if (!is_above[i] || !run)
+            continue;
+        for (size_t k = 0; k < node->nparents; k++)
+            is_above[node->parents[k]->index] = true;
+        if (run->response_field)
+            reads = run->response_field(node).n > 0 && kap_columns_has(&read, kap_sym(run->response_field(node)));
+        else if (run->expressions)
+            run->expressions(node, add_expression, &read);
+        else
+            read.all = true;
+    }
+    kap_columns_done(&read);
+    return reads;
 }

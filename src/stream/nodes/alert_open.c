@@ -162,6 +162,7 @@ void alert_make_ready(struct kap_node *n, struct state *s)
     s->compiled->topic = s->anonymous ? kap_sym_c(s->anonymous) : kap_sym(c->topic);
     s->compiled->rule = rule_of(n, c);
     s->compiled->category = kap_sym(c->category);
+    s->compiled->reads_response = alert_reads_response(kap_node_graph(n));
     s->constant_id = kap_template_constant(s->compiled->texts.id, &id);
     open_judged(n, s);
 }

@@ -46,7 +46,7 @@ static bool continues_previous(const struct group *g, const struct kap_point *p)
 static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
 {
     return kap_node_recovers(n) &&
-           (alert_replays(n) ? kap_node_input_is_incomplete(n) : alert_is_recorded(n, s, sub, time_ns));
+           (alert_replays(n) ? alert_lacks_response(n, s) : alert_is_recorded(n, s, sub, time_ns));
 }
 
 static void send_event(struct kap_node *n, struct state *s, struct group *of, const struct kap_group *kg,

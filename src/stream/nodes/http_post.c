@@ -311,13 +311,13 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-static bool adds_response(const struct kap_graph_node *node)
+static struct kap_str response_field(const struct kap_graph_node *node)
 {
-    return ((const struct config *)node->config)->code_field.n > 0;
+    return ((const struct config *)node->config)->code_field;
 }
 
 static const struct kap_node_run run = {
-    .adds_response = adds_response,
+    .response_field = response_field,
     .on_past = KAP_PAST_PASSES,
     .may_repeat = true,
     .state_size = sizeof(struct state),

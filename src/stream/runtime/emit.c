@@ -41,17 +41,6 @@ static inline enum kap_on_past handling(const struct kap_node *n)
     return repeats ? KAP_PAST_RUNS : n->run->on_past;
 }
 
-bool kap_node_input_is_incomplete(const struct kap_node *n)
-{
-    for (const struct kap_graph_node *up = n->gn; up->nparents == 1;) {
-        up = up->parents[0];
-        if (up->type->run->adds_response && up->type->run->adds_response(up) &&
-            handling(&n->shard->nodes[up->index]) == KAP_PAST_PASSES)
-            return true;
-    }
-    return false;
-}
-
 /* A message that is watched may be timed, or followed, or both. */
 static struct kap_timed timed_begin(struct kap_shard *s)
 {

@@ -213,7 +213,8 @@ struct kap_node_run {
     bool recovers;      /* it runs while its task continues from its own checkpoint, and repeats no output there */
     bool may_repeat;    /* an output that another member has made already counts once */
     bool is_idempotent; /* so does one that this server has made before a crash */
-    bool (*adds_response)(const struct kap_graph_node *node); /* of another system, to its messages. NULL: never */
+    /* The field in which it adds the response of another system to its messages. NULL or "": there is none. */
+    struct kap_str (*response_field)(const struct kap_graph_node *node);
     /* True: the node reports the end of a group to its children, and keeps the group as long as data of it may
      * arrive. NULL: never. */
     bool (*ends_groups)(const struct kap_graph_node *node);
@@ -238,9 +239,7 @@ struct kap_str kap_node_task(const struct kap_node *n);     /* task ID */
 struct kap_str kap_node_task_run(const struct kap_node *n); /* enable revision or replay; identity of its events */
 bool kap_node_has_replicas(const struct kap_node *n);       /* other members may run the task too */
 bool kap_node_continues_replica(const struct kap_node *n);  /* the task began with the state of another member */
-/* A node above has passed the present message on without running, and so without its response: see KAP_PAST_PASSES. */
-bool kap_node_input_is_incomplete(const struct kap_node *n);
-bool kap_node_recovers(const struct kap_node *n); /* the present message was processed before a restart */
+bool kap_node_recovers(const struct kap_node *n);           /* the present message was processed before a restart */
 const struct kap_services *kap_node_services(const struct kap_node *n);
 void *kap_node_first_state(const struct kap_node *n); /* its state in the first lane, which outlives the others */
 struct kap_groups *kap_node_groups(const struct kap_node *n);
