@@ -366,6 +366,19 @@ class Recovery(unittest.TestCase):
         self.write(['m,host=a v=1,n=4 1', 'm,host=a v=0,n=5 2'])
         self.assertEqual(self.levels(sink, 6), [('a', 'CRITICAL'), ('a', 'OK')] * 3)
 
+    def test_a_late_point_raises_its_alert_after_all_members_have_restarted_in_turn(self):
+        sink = self.sink()
+        self.make(ALERT.replace('.stateChangesOnly()', '') % sink.url)
+        self.write(['m,host=a,dc=x v=1 10', 'm,host=a,dc=x v=1 20'])  # With a tag outside the group, an event names no previous one.
+        self.levels(sink, 2)
+        for member in self.members:
+            member.stop()
+            member.start()
+            self.await_task()
+        self.write(['m,host=a,dc=x v=1 15', 'm,host=a,dc=x v=0 30'])
+        wait_for('the recovery', lambda: sink.all()[-1].event['level'] == 'OK')
+        self.assertEqual([d.event['time'][-3:-1] for d in sink.all()], ['10', '20', '15', '30'])
+
     def test_a_late_point_keeps_the_last_word(self):
         sink = self.sink()
         self.make(ALERT % sink.url, names=('serverA',))

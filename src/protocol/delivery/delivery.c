@@ -479,7 +479,8 @@ static void recall_record(struct kap_delivery *d, const struct kap_delivery_even
                                    .raised_ns = latest->raised_ns,
                                    .newest = { latest->time_ns, 1 },
                                    .level = (int8_t)latest->level,
-                                   .known = true };
+                                   .known = true,
+                                   .is_of_other_log = true };
     source_set_record(source_of(d, latest->source), &record, index);
 }
 
@@ -505,7 +506,8 @@ void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_e
                              .raised_ns = ev->raised_ns,
                              .level = ev->level,
                              .previous = ev->previous,
-                             .tells_changes = ev->tells_changes };
+                             .tells_changes = ev->tells_changes,
+                             .is_of_other_log = true };
     if (meta.n && get_bytes(&r, 1).p[0] == META_VERSION) {
         index = get_number(&r);
         report.at.n = (uint32_t)get_number(&r);

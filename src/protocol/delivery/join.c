@@ -32,6 +32,7 @@ void put_record(struct kap_buf *b, const struct source *s)
     put_signed(b, r->message_ns);
     put_signed(b, r->raised_ns);
     put_number(b, r->is_of_batch);
+    put_number(b, r->is_of_other_log);
     put_signed(b, r->level);
     put_number(b, r->total);
 }
@@ -45,6 +46,7 @@ struct source *get_record(struct kap_delivery *d, struct reader *r, struct recor
     ret->message_ns = get_signed(r);
     ret->raised_ns = get_signed(r);
     ret->is_of_batch = get_number(r) != 0;
+    ret->is_of_other_log = get_number(r) != 0;
     ret->level = (int8_t)get_signed(r);
     ret->total = (uint32_t)get_number(r);
     return r->bad ? NULL : source_of(d, key);
@@ -338,6 +340,7 @@ static void merge_event(struct kap_delivery *d, struct peer *from, struct reader
             g->waits = report;
         return;
     }
+    report.is_of_other_log = true;
     lead_accept_for(d, s, &ev, &report, handlers, n); /* the deliveries to the other handlers have ended */
     if ((known = pending_find(d, ev.key)))
         note_waits(from, known->ev.key);
@@ -355,6 +358,7 @@ static void merge_record(struct kap_delivery *d, struct peer *from, struct reade
         return;
     if (is_behind) {
         from->join.has_unknown_events = true;
+        theirs.is_of_other_log = true;
         source_set_record(s, &theirs, d->log.last);
     } else {
         s->record.total = theirs.total;

@@ -45,8 +45,9 @@ static bool follows(const struct record *r, const struct kap_delivery_event *ev,
 {
     if (r->is_of_batch && ev->batch_ns && ev->batch_ns != r->message_ns)
         return ev->batch_ns > r->message_ns;
-    /* A later entry alone shows nothing: after a restart of all members it may repeat old points. */
     const bool is_of_later_entry = ev->is_of_entry && r->raised_ns && ev->raised_ns > r->raised_ns;
+    if (is_of_later_entry && !r->is_of_other_log) /* A log has each point once. */
+        return true;
     if (!ev->after_ns || ev->after_ns != r->message_ns || ev->previous != r->level)
         return is_of_later_entry ? ev->time_ns >= r->message_ns : is_quiet && ev->time_ns > r->message_ns;
     /* Its previous event looks like the latest accepted one. Of several events with one time, it may be an earlier one. */
@@ -103,6 +104,7 @@ void record_accept(struct record *r, const struct report *report, uint64_t index
     r->message_ns = report->message_ns;
     r->raised_ns = report->raised_ns;
     r->is_of_batch = report->is_of_batch;
+    r->is_of_other_log = report->is_of_other_log;
     r->level = (int8_t)report->level;
     r->index = (uint32_t)index;
     r->known = true;

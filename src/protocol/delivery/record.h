@@ -24,6 +24,7 @@ struct report {
     int64_t raised_ns;  /* see struct kap_delivery_event */
     int32_t level, previous;
     bool tells_changes, derived, is_of_batch;
+    bool is_of_other_log; /* see struct record */
 };
 
 /* The latest accepted event of a source. There may be hundreds of thousands. */
@@ -35,7 +36,9 @@ struct record {
     uint8_t used;   /* when it was last used: see sources_forget() */
     int8_t level;
     bool known; /* an event was accepted */
-    bool is_of_batch;
+    bool is_of_batch : 1;
+    /* It was accepted before a restart of all members, or on the other side of a partition. Its point may arrive again. */
+    bool is_of_other_log : 1;
 };
 
 /* The number of the log entry. The record contains its lower half, and the log ends at `last`. */

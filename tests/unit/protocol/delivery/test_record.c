@@ -116,7 +116,7 @@ TEST(a_new_replica_may_continue_at_the_same_data_time)
     assert_true(raises(&r, &ahead, &busy, EVENT(.time_ns = 10, .level = 3))); /* It has no state. */
 }
 
-/* The n-th event of a source whose points all have the same time. `after_ns`: 0 for an alert without stateChangesOnly(). */
+/* The n-th event of a source whose points all have the same time. `after_ns`: 0 if its group may have other series. */
 static struct kap_delivery_event at_one_time(int n, int64_t after_ns)
 {
     return EVENT(.time_ns = 10, .after_ns = n > 1 ? after_ns : 0, .level = n % 2, .previous = (n - 1) % 2,
@@ -136,6 +136,20 @@ TEST(entries_order_the_events_of_one_time_for_a_replica_with_a_transferred_state
             for (int n = 5; n <= 8; n++)
                 assert_int_equal(raises(&r, &donor, &busy, at_one_time(n, after_ns)), n > 7);
         }
+    }
+}
+
+TEST(a_late_point_of_a_later_entry_is_new_unless_it_may_be_from_another_log)
+{
+    const struct kap_delivery_event first = { .time_ns = 10, .raised_ns = 100, .is_of_entry = true };
+    const struct kap_delivery_event late = { .time_ns = 5, .raised_ns = 101, .is_of_entry = true };
+    for (int is_of_other_log = 0; is_of_other_log <= 1; is_of_other_log++) {
+        struct record r = { 0 };
+        struct pace donor = { 0 }, taker = { .state = PACE_UNSURE };
+        assert_true(raises(&r, &donor, &busy, first));
+        r.is_of_other_log = is_of_other_log;
+        assert_int_equal(raises(&r, &taker, &busy, late), !is_of_other_log);
+        assert_int_equal(raises(&r, &donor, &busy, late), is_of_other_log);
     }
 }
 
@@ -221,6 +235,7 @@ int main(void)
         cmocka_unit_test(overlapping_batches_have_events_for_the_same_point),
         cmocka_unit_test(a_new_replica_may_continue_at_the_same_data_time),
         cmocka_unit_test(entries_order_the_events_of_one_time_for_a_replica_with_a_transferred_state),
+        cmocka_unit_test(a_late_point_of_a_later_entry_is_new_unless_it_may_be_from_another_log),
         cmocka_unit_test(a_task_that_starts_again_repeats_nothing),
         cmocka_unit_test(a_time_ahead_of_the_clock_holds_nothing_back),
         cmocka_unit_test(each_change_counts_once_in_order),
