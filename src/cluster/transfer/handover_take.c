@@ -250,7 +250,9 @@ static enum kap_status take_state(struct kap_handover *h, struct seeker *s, stru
     ask.position_ns = h->opts.feed.position(h->opts.feed.ctx); /* Later entries are held here. */
     s->state = (struct kap_buf){ .max = HANDOVER_STATE_BYTES };
     KAP_TRY(handover_take_pieces(h, s->donor, KAP__RPC__PEER_CALL__KIND__TAKE, &ask, &s->state, err));
-    if (!handover_await_position(h, ask.position_ns) || !h->opts.feed.in_step(h->opts.feed.ctx, kap_str(s->donor)))
+    /* The task compares its first events with those of the log, so this member must have all that the state contains. */
+    if (!handover_await_position(h, ask.position_ns) || !h->opts.await_events(h->opts.ctx) ||
+        !h->opts.feed.in_step(h->opts.feed.ctx, kap_str(s->donor)))
         return kap_fail(err, KAP_ETIMEOUT, "this member is behind the other one");
     s->state.n -= ask.read_bytes;
     *ret = (struct kap_task_begin){
