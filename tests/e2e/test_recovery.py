@@ -407,6 +407,26 @@ class Recovery(unittest.TestCase):
         self.write(['m,host=a v=0 2'])
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'CRITICAL'), ('a', 'OK')])
 
+    def test_a_crash_right_after_a_checkpoint_loses_none_of_its_alerts(self):
+        """A follower stores a pending event after 0.2 s, unless a checkpoint needs it earlier."""
+        sink = self.sink()
+        self.make(ALERT % sink.url, '[task]\nsnapshot-interval = "20ms"\n')
+        self.write(['m,host=first v=1 1'])
+        self.levels(sink, 1)
+        self.await_checkpoints()
+        sink.status = 503
+        self.members[0].write('m,host=unsent v=1 2', 'd', 'r', 's')
+        until = time.monotonic() + 30
+        while not all(b'unsent' in (m.folder / 'data/checkpoints/t.checkpoint').read_bytes() for m in self.members):
+            self.assertLess(time.monotonic(), until)
+            time.sleep(0.002)
+        self.kill_all()
+        for member in self.members:
+            self.assertTrue(any(b'unsent' in file.read_bytes() for file in (member.folder / 'data').glob('alert.db*')), member.hostname)
+        sink.status = 200
+        self.start_all()
+        wait_for('the alert', lambda: any(d.event['id'] == 'unsent' for d in sink.all()), 20)
+
     def test_pending_alerts_are_not_raised_again(self):
         """The disk has the events, and not yet the state that they led to."""
         sink = self.sink()
