@@ -19,6 +19,7 @@ enum {
     RETRY_MS = 250,          /* while nothing can be written */
     ROOM_BYTES = 65536,      /* a disk with less is full */
     SYNC_BEHIND_MS = 8,      /* and one before the group is written, and a little for the sync itself */
+    UNUSED_MS = 100,         /* before a longer wait, spare memory is freed */
     POLL_MS = 5,             /* while the database has more to do than it can */
     BURST_BYTES = 256 << 10, /* of operations: they are written to the database when the burst is over: when.. */
     CALM_BYTES = 128 << 10,  /* ..less than this arrives.. */
@@ -479,8 +480,9 @@ static void free_unused(struct kap_behind *b)
 
 static void wait_until(struct kap_behind *b, int64_t at_ns)
 {
-    if (at_ns == INT64_MAX) {
+    if (at_ns - now_ns() > UNUSED_MS * KAP_MS)
         free_unused(b);
+    if (at_ns == INT64_MAX) {
         kap_cond_wait(&b->work, &b->lock);
         return;
     }

@@ -205,10 +205,13 @@ static void drop_queue(struct kap_dispatch *d, struct queue *q, struct kap_str e
     d->nqueues--;
 }
 
-/* Frees an empty queue if there are many, as most event IDs have events only rarely. */
+/* Frees an empty queue if there are many, as most event IDs have events only rarely. That goes on until the burst is over: its
+ * last queues are spread over the heap, and each would keep a page in memory. */
 void dispatch_end_queue(struct kap_dispatch *d, struct queue *q, struct kap_str event_id)
 {
-    if (!q->failure && d->nqueues > KEPT_QUEUES)
+    const bool has_many = d->nqueues > KEPT_QUEUES || q->lane->had_many_queues;
+    q->lane->had_many_queues = has_many && q->lane->pending > 0;
+    if (!q->failure && has_many)
         drop_queue(d, q, event_id);
 }
 

@@ -94,7 +94,8 @@ struct lane { /* a handler of a topic */
     uint64_t sent, failed, given_up;
     char error[256];
     struct wake wake;
-    bool touched; /* in a call that queues several deliveries */
+    bool touched;         /* in a call that queues several deliveries */
+    bool had_many_queues; /* since it was last idle */
 };
 
 struct attempt {

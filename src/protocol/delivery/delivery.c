@@ -309,6 +309,21 @@ static bool has_heard_all(const struct kap_delivery *d)
     return d->view.role == LEADS;
 }
 
+/* After a burst the spare events are spread over the heap, and each keeps a page in memory. */
+static void free_spares(struct kap_delivery *d)
+{
+    if (d->now < d->frees_spares_at)
+        return;
+    d->frees_spares_at = d->now + KAP_S;
+    kap_spares_free(&d->pending.spares);
+    kap_spares_free(&d->proposals.spares);
+}
+
+static int64_t spares_deadline(const struct kap_delivery *d)
+{
+    return d->pending.spares.n || d->proposals.spares.n ? d->frees_spares_at : INT64_MAX;
+}
+
 void kap_delivery_tick(struct kap_delivery *d)
 {
     delivery_enter(d);
@@ -324,6 +339,7 @@ void kap_delivery_tick(struct kap_delivery *d)
     log_tick(d);
     store_tick(d);
     sources_forget(d);
+    free_spares(d);
     sync_tick(d);
     link_flush(d);
     d->ticked_at = d->now;
@@ -334,8 +350,9 @@ void kap_delivery_tick(struct kap_delivery *d)
 
 int64_t kap_delivery_deadline(const struct kap_delivery *d)
 {
-    const int64_t times[] = { link_deadline(d), view_deadline(d), proposals_deadline(d), store_deadline(d),
-                              sync_deadline(d), lead_deadline(d), input_deadline(d),     calls_deadline(d) };
+    const int64_t times[] = { link_deadline(d),  view_deadline(d),  proposals_deadline(d),
+                              store_deadline(d), sync_deadline(d),  lead_deadline(d),
+                              input_deadline(d), calls_deadline(d), spares_deadline(d) };
     int64_t at = d->unseen ? d->now : d->config.forget_ns > 0 ? d->sources.forget_at : INT64_MAX;
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         at = KAP_MIN(at, times[i]);

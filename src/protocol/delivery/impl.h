@@ -443,6 +443,7 @@ struct kap_delivery {
     char self[KAP_DELIVERY_ID];
     uint64_t process;
     int64_t now, ticked_at, started_at;
+    int64_t frees_spares_at;
     int64_t listens_until; /* after a suspension or a cut: it appends no input, and its driver does not act on states */
     bool defined;          /* the definitions of handlers are known */
     bool unseen;           /* there were inputs since the last tick */

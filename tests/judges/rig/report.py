@@ -107,6 +107,8 @@ def judge(scenario: Scenario, facts: Facts, verdict: Verdict) -> None:
         verdict.find('pause', f'{count.pause:.1f} s, and {limits.pause:.0f} s are allowed: {count.story(count.slowest)}')
     if limits.bytes_per_id and facts.bytes_per_id > limits.bytes_per_id:
         verdict.find('memory', f'{facts.bytes_per_id} bytes for an event ID, and {limits.bytes_per_id} are allowed')
+    elif limits.bytes_per_id:
+        verdict.notes.append(f'{facts.bytes_per_id} bytes for an event ID')
     verdict.notes.append(f'{count.events} events, longest pause {count.pause:.1f} s, status asked {watch.asked} times; '
                          f'the judge itself waited up to {facts.late:.1f} s for a processor')
     if count.unkept:
