@@ -398,8 +398,8 @@ static struct kap_series *new_series(const struct kap_family *f, struct kap_str 
     return s;
 }
 
-static const struct kap_family *family_of(struct kap_series_cache *c, const struct kap_source *source,
-                                          const struct kap_sym *name)
+static struct kap_family *family_of(struct kap_series_cache *c, const struct kap_source *source,
+                                    const struct kap_sym *name)
 {
     const void *const both[] = { source, name };
     const struct kap_str key = kap_strn((const char *)both, sizeof both);
@@ -414,11 +414,23 @@ static const struct kap_family *family_of(struct kap_series_cache *c, const stru
     return f;
 }
 
+static void note_keys(struct kap_family *f, const struct kap_tags *tags)
+{
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < tags->n; i++)
+        hash += tags->v[i].key->hash;
+    if (!f->keys_hash)
+        f->keys_hash = hash | 1;
+    else if (f->keys_hash != (hash | 1) && !f->has_varied_keys)
+        f->has_varied_keys = true;
+}
+
 /* Under the write lock. */
-static struct kap_series *add(struct kap_series_cache *c, const struct kap_family *f, struct kap_str key, uint64_t hash,
+static struct kap_series *add(struct kap_series_cache *c, struct kap_family *f, struct kap_str key, uint64_t hash,
                               const struct key_parts *k)
 {
     struct kap_series *s = new_series(f, key, hash, k);
+    note_keys(f, kap_series_tags(s));
     s->id = take_id(c);
     c->ids.v[s->id] = s;
     kap_table_add(&c->series, hash, s);

@@ -26,7 +26,9 @@ struct kap_source {
 struct kap_family {
     const struct kap_source *source;
     const struct kap_sym *name;
-    void *user; /* the engine's */
+    void *user;                   /* the engine's */
+    uint64_t keys_hash;           /* of the tag keys of its first series; 0: it has none yet */
+    _Atomic bool has_varied_keys; /* a later series has had other tag keys */
 };
 
 /* There may be millions, so they are small: a series stands right behind its tags, in one piece with them, and the values

@@ -114,7 +114,9 @@ void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t
         change_task(q, to->branch->task);
     q->branch = to->branch;
     q->node = to->branch->node->gn;
-    kap_by_task_add(w, to, point);
+    q->latest[q->nlatest++] = kap_entry_for(to, q->node, point);
+    if (q->nlatest == q->most)
+        kap_by_task_full(w);
 }
 
 void kap_by_task_init(struct kap_by_task *q)

@@ -287,15 +287,12 @@ void kap_by_task_done(struct kap_by_task *q);
 /* A point of the worker's batch, for a task. */
 void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t point);
 void kap_by_task_full(struct kap_worker *w);
-/* Another one that comes by the same branch as the latest. */
-static inline void kap_by_task_add(struct kap_worker *w, const struct kap_target *to, uint32_t point)
+static inline struct kap_lane_entry kap_entry_for(const struct kap_target *to, const struct kap_graph_node *node,
+                                                  uint32_t point)
 {
-    struct kap_by_task *q = &w->by_task;
-    q->latest[q->nlatest++] = (struct kap_lane_entry){
-        .group = to->group, .node = q->node, .point = point, .lane = to->lane & 15, .decided = to->decided
+    return (struct kap_lane_entry){
+        .group = to->group, .node = node, .point = point, .lane = to->lane & 15, .decided = to->decided
     };
-    if (q->nlatest == q->most)
-        kap_by_task_full(w);
 }
 void kap_by_task_run(struct kap_worker *w); /* works off all that wait */
 

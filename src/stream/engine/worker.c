@@ -507,6 +507,31 @@ static inline void take_in(struct kap_worker *w, const struct kap_target *to, si
     }
 }
 
+/* The usual case: the points from the i-th on have the branch of the latest one, and no other. Returns the index after them. */
+static size_t continue_branch(struct kap_worker *w, const struct kap_line_batch *b, size_t i)
+{
+    struct kap_by_task *q = &w->by_task;
+    const struct kap_line_point *const points = b->points; /* copies, to be kept in registers */
+    const struct kap_route *const routes = w->routes;
+    const struct kap_branch *const branch = q->branch;
+    const struct kap_graph_node *const node = q->node;
+    const uint32_t nroutes = w->nroutes, version = w->version;
+    const size_t end = KAP_MIN(b->n, i + q->most - q->nlatest);
+    struct kap_lane_entry *next = q->latest + q->nlatest;
+    for (; i < end && points[i].series_id < nroutes; i++) {
+        const struct kap_target *to = &routes[points[i].series_id].one;
+        if (to->version != version || to->n != 1 || to->branch != branch)
+            break;
+        if (nroutes >= FETCH_FROM_ROUTES)
+            fetch_ahead(w, b, i);
+        *next++ = kap_entry_for(to, node, (uint32_t)i);
+    }
+    q->nlatest = (uint32_t)(next - q->latest);
+    if (q->nlatest == q->most)
+        kap_by_task_full(w);
+    return i;
+}
+
 void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
 {
     struct kap_input *in = ((struct kap_input_msg *)(void *)m)->in;
@@ -521,17 +546,18 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
     (void)kap_pin_time(in->at.clock_ns);
     w->batch = b;
     kap_already_read_expire(w, in->began_ns);
-    for (size_t i = 0; i < b->n; i++) {
-        fetch_ahead(w, b, i);
+    for (size_t i = 0; i < b->n;) {
         const struct kap_route *r = route_of(w, &b->points[i]);
-        const struct kap_target *targets = kap_route_targets(r);
         if (r->one.n == 1 && r->one.branch == w->by_task.branch && !w->reads) {
-            kap_by_task_add(w, &r->one, (uint32_t)i);
+            i = continue_branch(w, b, i);
             continue;
         }
+        const struct kap_target *targets = kap_route_targets(r);
+        fetch_ahead(w, b, i);
         for (uint32_t k = 0; k < r->one.n; k++)
             if (!w->reads || !kap_already_read(w, targets[k].branch, i))
                 take_in(w, &targets[k], i, spread);
+        i++;
     }
     run_lanes(w);
     kap_by_task_run(w);

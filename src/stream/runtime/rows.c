@@ -2,6 +2,7 @@
 
 #include "base/activity.h"
 #include "base/data/line.h"
+#include "base/mem.h"
 #include "stream/runtime/lanes.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/timing.h"
@@ -87,13 +88,27 @@ static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, u
 
 /* --- several at once --- */
 
-static void *state_in(const struct kap_node *n, const struct kap_group *g)
+struct
+    states { /* of a node. A copy stays in registers, while the node would be read again after each store of a byte. */
+    struct kap_group_state *const *by_index;
+    uint8_t *silences;
+    uint32_t n;
+};
+
+static inline struct states states_of(const struct kap_node *n)
 {
-    struct kap_group_state *gs = g->index < n->nby_index ? n->by_index[g->index] : NULL;
+    return (struct states){ n->by_index, n->silences, n->nby_index };
+}
+
+static inline bool find_state(struct states in, const struct kap_group *g, void **ret)
+{
+    const uint32_t index = g->index;
+    struct kap_group_state *gs = index < in.n ? in.by_index[index] : NULL;
     if (!gs)
-        return NULL;
-    n->silences[g->index] = 0;
-    return gs->data;
+        return false;
+    in.silences[index] = 0;
+    *ret = gs->data;
+    return true;
 }
 
 /* States of the points' groups, up to the first that the node has none for yet. */
@@ -107,14 +122,15 @@ static uint32_t find_states(struct kap_node *n, const struct kap_rows *r, void *
     if (!n->grouped)
         return all;
     if (!w->lanes) {
-        while (k < all && (gs[k] = state_in(n, groups[at[k]])) != NULL)
+        const struct states in = states_of(n);
+        while (k < all && find_state(in, groups[at[k]], &gs[k]))
             k++;
         return k;
     }
-    const struct kap_node *own[KAP_LANES_MAX];
+    struct states own[KAP_LANES_MAX];
     for (unsigned i = 0; i < w->lanes->most; i++)
-        own[i] = kap_lane_node(w->lanes->v[i], n->gn->index);
-    while (k < all && (gs[k] = state_in(own[w->lane[entered[at[k]]]], groups[at[k]])) != NULL)
+        own[i] = states_of(kap_lane_node(w->lanes->v[i], n->gn->index));
+    while (k < all && find_state(own[w->lane[entered[at[k]]]], groups[at[k]], &gs[k]))
         k++;
     return k;
 }
@@ -274,39 +290,50 @@ static bool same_keys(const struct kap_tags *a, const struct kap_tags *b)
     return true;
 }
 
+/* Fills the columns with the points from the first on that fit to it. `may_differ` is a constant: they may have other
+ * measurements or tag keys. */
+static inline __attribute__((always_inline)) uint32_t fill_columns(struct way *w, const struct kap_lane_entry *v,
+                                                                   uint32_t n, bool may_differ)
+{
+    const struct kap_line_point *points = w->batch->points;
+    const union kap_cell *cells = w->batch->cells;
+    const struct kap_line_shape *shape = points[v->point].shape;
+    const struct kap_series *first = points[v->point].series;
+    const struct kap_graph_node *node = v->node;
+    const unsigned decided = v->decided;
+    uint32_t i = 0;
+    for (; i < n; i++) {
+        const struct kap_line_point *p = &points[v[i].point];
+        const struct kap_tags *tags = kap_series_tags(p->series);
+        if (p->shape != shape || v[i].node != node || v[i].decided != decided || !v[i].group ||
+            (may_differ && (p->series->family != first->family || !same_keys(tags, kap_series_tags(first)))))
+            break;
+        w->time_ns[i] = p->time_ns;
+        w->tags[i] = tags;
+        w->groups[i] = v[i].group;
+        w->cells[i] = cells + p->first;
+    }
+    return i;
+}
+
 /* Those from the first on that can stand in columns together. */
 static uint32_t gather(struct way *w, const struct kap_lane_entry *v, size_t n)
 {
-    const struct kap_line_batch *b = w->batch;
-    const struct kap_line_point *points = b->points, *first = &points[v->point];
-    const union kap_cell *cells = b->cells;
+    const struct kap_line_point *first = &w->batch->points[v->point];
     const struct kap_line_shape *shape = first->shape;
     const struct kap_family *family = first->series->family;
-    const struct kap_tags *tags = kap_series_tags(first->series);
-    const struct kap_graph_node *node = v->node;
-    const unsigned decided = v->decided;
-    const bool lanes = w->lanes != NULL;
-    uint32_t i = 0;
+    const uint32_t most = (uint32_t)KAP_MIN(n, (size_t)KAP_ROWS_MAX);
     if (shape->whole)
         return 0;
-    for (; i < n && i < KAP_ROWS_MAX; i++) {
-        const struct kap_line_point *p = &points[v[i].point];
-        const struct kap_tags *own = kap_series_tags(p->series);
-        if (p->shape != shape || (!shape->family && p->series->family != family) || v[i].node != node ||
-            v[i].decided != decided || !v[i].group || !same_keys(own, tags))
-            break;
-        w->time_ns[i] = p->time_ns;
-        w->tags[i] = own;
-        w->groups[i] = v[i].group;
-        w->cells[i] = cells + p->first;
-        if (lanes)
-            w->lane[i] = v[i].lane;
-    }
+    const uint32_t i = shape->family && !family->has_varied_keys ? fill_columns(w, v, most, false)
+                                                                 : fill_columns(w, v, most, true);
+    for (uint32_t k = 0; w->lanes && k < i; k++)
+        w->lane[k] = v[k].lane;
     w->entries = v;
     w->points = (struct kap_row_points){
         .n = i,
         .nfields = shape->n,
-        .decided = decided,
+        .decided = v->decided,
         .db = family->source->db,
         .rp = family->source->rp,
         .name = family->name,

@@ -163,8 +163,10 @@ static void feed(struct kap_engine *e, int first, int last)
         const bool ends = kap_random_below(&r, i % 1000 < 900 ? 300 : 3) == 0, odd = kap_random_below(&r, 50) == 0;
         if (i < first)
             continue;
-        kap_buf_addf(&b, "m,host=h%d,dc=d%d %s=%g,i=%di %d\n", host, host % 3, odd ? "odd" : "v", v / 7.0, v % 3,
-                     1000 + (i % 37 == 36 ? i / 2 : i) * 100); /* some are written again much later */
+        const char *more = i > LINES / 2 && i % 29 == 0 ? ",az=d1"
+                                                        : ""; /* It moves `dc` to another place among the tags. */
+        kap_buf_addf(&b, "m,host=h%d,dc=d%d%s %s=%g,i=%di %d\n", host, host % 3, more, odd ? "odd" : "v", v / 7.0,
+                     v % 3, 1000 + (i % 37 == 36 ? i / 2 : i) * 100); /* some are written again much later */
         if (!ends && i + 1 < last)
             continue;
         const struct kap_write w = {
