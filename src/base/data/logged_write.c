@@ -37,7 +37,7 @@ struct run { /* neighbouring points with one family and shape */
     uint64_t floats;   /* then: a bit for each field that is a float */
 };
 
-enum { USUAL_AT_A_TIME = 256, FETCH_AHEAD = 16 };
+enum { USUAL_AT_A_TIME = 256, FETCH_AHEAD = 16, FETCH_FROM_SERIES = 8192 };
 
 /* --- the dictionary --- */
 
@@ -161,14 +161,15 @@ static __attribute__((noinline)) uint64_t name_series(struct kap_logged_writer *
 static inline char *put_float(char *to, uint64_t bits)
 {
     const uint64_t bytes = __builtin_bswap64(bits);
-    const unsigned n = bits ? 8 - (unsigned)__builtin_ctzll(bits) / 8 : 0;
-    if (n >= 7 && (uint8_t)bytes < KAP_LOGGED_SHORT) {
-        memcpy(to, &bytes, sizeof bytes);
-        return to + sizeof bytes;
+    unsigned n = 8;
+    if ((uint16_t)bits == 0) {
+        n = bits ? 8 - (unsigned)__builtin_ctzll(bits) / 8 : 0;
+        *to++ = (char)(KAP_LOGGED_SHORT + n);
+    } else if (__builtin_expect((uint8_t)bytes >= KAP_LOGGED_SHORT, 0)) {
+        *to++ = (char)(KAP_LOGGED_SHORT + 7);
     }
-    *to = (char)(KAP_LOGGED_SHORT + KAP_MIN(n, 7U));
-    memcpy(to + 1, &bytes, sizeof bytes);
-    return to + 1 + (n < 7 ? n : 8);
+    memcpy(to, &bytes, sizeof bytes);
+    return to + n;
 }
 
 static inline char *put_cell(char *to, enum kap_type type, union kap_cell c)
@@ -210,8 +211,8 @@ static inline void fetch_series(const struct kap_series *s, uint32_t before)
 
 /* The usual points after the i-th: each is of the series after the previous one's, with the same time and shape.
  * Returns their number. */
-static size_t put_usual_points(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
-                               const struct run *run)
+static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_writer *w, const struct kap_line_batch *b,
+                                                         size_t i, const struct run *run)
 {
     const struct kap_line_point *const first = b->points + i + 1, *p = first; /* copies, to be kept in registers */
     const struct kap_line_shape *shape = first[-1].shape;
@@ -221,19 +222,21 @@ static size_t put_usual_points(struct kap_logged_writer *w, const struct kap_lin
     const union kap_cell *cells = b->cells;
     const int64_t time_ns = w->time_ns;
     const uint32_t nfields = shape->n;
-    const struct kap_line_point *const last_to_fetch = b->points + b->n - KAP_MIN(b->n, (size_t)FETCH_AHEAD);
+    const struct kap_line_point *const last_to_fetch = w->series.n < FETCH_FROM_SERIES
+                                                           ? b->points
+                                                           : b->points + b->n - KAP_MIN(b->n, (size_t)FETCH_AHEAD);
     if (most == 0 || p->shape != shape || p->time_ns != time_ns)
         return 0;
     char *to = kap_buf_reserve(&w->points, most * (1 + (size_t)nfields * KAP_U64_BYTES));
     for (; p < first + most && p->shape == shape && p->time_ns == time_ns && p->series->family == family &&
            *hashes == family_hash + kap_series_tags(p->series)->hash;
          p++, hashes++) {
-        const union kap_cell *values = cells + p->first;
+        const union kap_cell *values = cells + p->first, *const end = values + nfields;
         if (p < last_to_fetch)
             fetch_series(p[FETCH_AHEAD].series, p->series->before);
         *to++ = 0;
-        for (uint32_t k = 0; k < nfields; k++)
-            to = floats >> k & 1 ? put_float(to, (uint64_t)values[k].i) : kap_put_i64(to, values[k].i);
+        for (uint64_t left = floats; values < end; values++, left >>= 1)
+            to = left & 1 ? put_float(to, (uint64_t)values->i) : kap_put_i64(to, values->i);
     }
     w->points.n = (size_t)(to - w->points.p);
     w->next_series += (size_t)(p - first);
