@@ -33,6 +33,7 @@ struct kap_handler {
     struct kap_tz *zone;     /* of the rules' hours */
     void *state;             /* internal handlers; NULL otherwise */
     int64_t tick_ns;         /* when to call tick(); 0: never */
+    bool is_waiting;         /* its registry lists it for that call */
     struct kap_arena *arena; /* of the options; NULL: they are in the graph */
     struct kap_graph *graph; /* of an inline handler; NULL */
     bool disabled;           /* kap_handler_env.disabled */

@@ -50,7 +50,8 @@ void kap_row_wake(struct kap_topics *ts, struct kap_occurrence *o, int64_t at_ns
 
 void kap_topic_changed(struct kap_topics *ts, struct kap_topic *t)
 {
-    t->has_changed = ts->table.topics_changed = true;
+    t->changed_for = ts->table.rounds + 1;
+    ts->table.topics_changed = true;
 }
 
 void kap_table_call_driver(struct kap_topics *ts)
@@ -285,19 +286,17 @@ static void wake_rows(struct kap_topics *ts, struct causes c, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
     struct kap_occurrence *o;
-    void *t;
     if (!c.all && !c.holds && !c.inhibition && !c.schedules && !table->topics_changed)
         return;
+    table->rounds++;
     for (size_t i = 0; (o = kap_table_next(&table->by_alert, &i));) {
         const bool is_held = c.holds && waits_for_holds(o);
         const bool has_people = c.schedules && (o->nescalations || o->is_pinned);
-        if (is_held || (!o->is_ended && (c.all || has_people || o->topic->has_changed)))
+        if (is_held || (!o->is_ended && (c.all || has_people || o->topic->changed_for == table->rounds)))
             kap_row_wake(ts, o, 0);
         else if (c.inhibition && o->has_category && waits_for_holds(o))
             kap_row_wake(ts, o, wall_ns + 2 * KAP_INHIBITOR_NS);
     }
-    for (size_t i = 0; table->topics_changed && kap_map_next(ts->topics, &i, NULL, &t);)
-        ((struct kap_topic *)t)->has_changed = false;
     table->topics_changed = false;
 }
 

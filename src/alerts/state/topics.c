@@ -60,9 +60,9 @@ void kap_topics_free(struct kap_topics *ts)
         free_topic(ts, t);
     kap_map_free(ts->topics);
     kap_alert_table_free(ts);
-    for (i = 0; i < ts->nleaving; i++)
-        kap_handler_unref(ts->leaving[i]);
-    kap_free((void *)ts->leaving);
+    for (i = 0; i < ts->nwaiting; i++)
+        kap_handler_unref(ts->waiting[i]);
+    kap_free((void *)ts->waiting);
     kap_retired_free(&ts->retired);
     kap_buf_done(&ts->packed);
     kap_quiet_done(&ts->quiet);
@@ -176,35 +176,36 @@ void kap_topics_run_internal(struct kap_topics *ts, struct kap_handler *h, struc
         return;
     kap_topics_env(ts, h->type, &env);
     h->tick_ns = h->type->collect(h->options, h->state, &env, ev, now_ns);
+    if (!h->tick_ns || h->is_waiting)
+        return;
+    kap_lock(&ts->lock);
+    h->is_waiting = true;
+    KAP_GROW(ts->waiting, ts->waiting_cap, ts->nwaiting + 1);
+    ts->waiting[ts->nwaiting++] = kap_handler_ref(h);
+    kap_unlock(&ts->lock);
 }
 
-/* Calls fn for every defined handler that has to be called at a certain time. With the lock held. */
+/* Calls fn for every handler that has to be called at a certain time. With the lock held. */
 static void each_waiting(struct kap_topics *ts, void (*fn)(struct kap_handler *h, void *ctx), void *ctx)
 {
-    size_t i = 0;
-    void *value;
-    while (kap_map_next(ts->topics, &i, NULL, &value)) {
-        const struct kap_topic *t = value;
-        for (size_t k = 0; k < t->ndefined; k++)
-            if (t->defined[k].handler->tick_ns)
-                fn(t->defined[k].handler, ctx);
-    }
-    for (i = 0; i < ts->nleaving; i++)
-        if (ts->leaving[i]->tick_ns)
-            fn(ts->leaving[i], ctx);
+    for (size_t i = 0; i < ts->nwaiting; i++)
+        if (ts->waiting[i]->tick_ns)
+            fn(ts->waiting[i], ctx);
 }
 
-static void release_left(struct kap_topics *ts)
+static void release_idle(struct kap_topics *ts)
 {
     size_t left = 0;
     kap_lock(&ts->lock);
-    for (size_t i = 0; i < ts->nleaving; i++) {
-        if (ts->leaving[i]->tick_ns)
-            ts->leaving[left++] = ts->leaving[i];
+    for (size_t i = 0; i < ts->nwaiting; i++) {
+        struct kap_handler *h = ts->waiting[i];
+        h->is_waiting = h->tick_ns != 0;
+        if (h->is_waiting)
+            ts->waiting[left++] = h;
         else
-            kap_handler_unref(ts->leaving[i]);
+            kap_handler_unref(h);
     }
-    ts->nleaving = left;
+    ts->nwaiting = left;
     kap_unlock(&ts->lock);
 }
 
@@ -331,7 +332,7 @@ int64_t kap_topics_tick(struct kap_topics *ts, int64_t now_ns)
     report_forgotten(ts, &gone);
     report_removed_handlers(ts, &handlers);
     run_due(ts, &d);
-    release_left(ts);
+    release_idle(ts);
     return kap_topics_next(ts);
 }
 

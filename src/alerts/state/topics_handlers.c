@@ -24,19 +24,17 @@ bool kap_topic_matches_event(const struct kap_topic *t, struct kap_handler *h, c
 
 /* --- definitions --- */
 
-void kap_defined_done(struct kap_defined *d)
+/* A handler that is replaced still sends the events that it has collected. */
+static void release_defined(struct kap_defined *d)
 {
     kap_handler_spec_done(&d->spec);
     kap_handler_unref(d->handler);
 }
 
-/* With the lock held. */
-static void keep_waiting(struct kap_topics *ts, struct kap_handler *h)
+void kap_defined_done(struct kap_defined *d)
 {
-    if (h->tick_ns == 0)
-        return;
-    KAP_GROW(ts->leaving, ts->leaving_cap, ts->nleaving + 1);
-    ts->leaving[ts->nleaving++] = kap_handler_ref(h);
+    d->handler->tick_ns = 0;
+    release_defined(d);
 }
 
 const struct kap_handler_type *kap_topics_type(const struct kap_topics *ts, const char *kind)
@@ -130,8 +128,7 @@ enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_h
     kap_topic_changed(ts, t);
     if (found) {
         h->replaces_ns = kap_clock_wall(ts->opts.clock);
-        keep_waiting(ts, t->defined[at].handler);
-        kap_defined_done(&t->defined[at]);
+        release_defined(&t->defined[at]);
     } else {
         KAP_GROW(t->defined, t->cap, t->ndefined + 1);
         memmove(t->defined + at + 1, t->defined + at, (t->ndefined - at) * sizeof *t->defined);

@@ -46,7 +46,7 @@ struct kap_topic {
     struct kap_handler **inlines; /* in order of the script */
     size_t ninlines;
     struct kap_map *failures;    /* of its contacts: see escalation.c; NULL: there were none */
-    bool has_changed;            /* its rows have to be reviewed */
+    uint64_t changed_for;        /* its rows have to be reviewed in this round: see kap_alert_table.rounds */
     const struct kap_sym *named; /* of an anonymous topic: the named topic of its node; NULL: none, or not known */
 };
 
@@ -81,6 +81,7 @@ struct kap_alert_table { /* see table_internal.h */
     uint64_t steps_revision;
     /* of the leader */
     bool leads, inhibition_changed, topics_changed;
+    uint64_t rounds; /* in which the rows of changed topics were woken */
     struct kap_heap timers;
     uint64_t reviewed_revision;   /* of the schedules */
     int64_t ran_ns, polled_ns;    /* wall clock */
@@ -100,8 +101,8 @@ struct kap_topics {
     struct kap_map *topics;
     struct kap_buf packed; /* scratch */
     struct kap_quiet quiet;
-    struct kap_handler **leaving; /* replaced ones with collected events that they still have to send */
-    size_t nleaving, leaving_cap;
+    struct kap_handler **waiting; /* with collected events that they still have to send, also if they were replaced */
+    size_t nwaiting, waiting_cap;
     struct kap_retired retired;
     struct kap_schedules schedules; /* its functions are NULL if there are none */
     struct kap_alert_table table;
