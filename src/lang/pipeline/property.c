@@ -10,9 +10,9 @@
 
 bool kap_bind_name_is(struct kap_str name, const char *method)
 {
-    const size_t n = strlen(method);
-    return n > 0 && name.n == n && toupper((unsigned char)name.p[0]) == toupper((unsigned char)method[0]) &&
-           memcmp(name.p + 1, method + 1, n - 1) == 0;
+    if (name.n == 0 || toupper((unsigned char)name.p[0]) != toupper((unsigned char)method[0]))
+        return false;
+    return name.n == strlen(method) && memcmp(name.p + 1, method + 1, name.n - 1) == 0;
 }
 
 bool kap_bind_key_is(struct kap_str key, const char *option)
