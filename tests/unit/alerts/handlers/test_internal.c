@@ -147,6 +147,25 @@ static void aggregates(void **state)
     world_close(&w);
 }
 
+static void a_replaced_aggregate_sends_what_it_has_and_a_deleted_one_does_not(void **state)
+{
+    static const char yaml[] = "{topic: in, id: agg, kind: aggregate, options: {id: agg, interval: 100, topic: out}}";
+    struct world w;
+    struct kap_error err;
+    world_open(&w);
+    assert_int_equal(define(&w, yaml, &err), KAP_OK);
+    apply(&w, "in", "a", KAP_LEVEL_WARNING, 1, 1000);
+    assert_int_equal(define(&w, yaml, &err), KAP_OK);
+    apply(&w, "in", "b", KAP_LEVEL_WARNING, 2, 1050);
+    assert_int_equal(kap_topics_tick(w.topics, 1100), 1150);
+    assert_int_equal(w.n, 1);
+    assert_true(kap_str_is(w.published[0]->details, "a is WARNING"));
+    assert_true(kap_topics_delete_handler(w.topics, KAP_STR("in"), KAP_STR("agg")));
+    assert_true(kap_topics_tick(w.topics, 1150) > KAP_MS);
+    assert_int_equal(w.n, 1);
+    world_close(&w);
+}
+
 static void aggregates_groups_apart(void **state)
 {
     struct world w;
@@ -202,9 +221,12 @@ static void bad_aggregates(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(publishes),      cmocka_unit_test(a_circle_ends),
-        cmocka_unit_test(aggregates),     cmocka_unit_test(aggregates_groups_apart),
+        cmocka_unit_test(publishes),
+        cmocka_unit_test(a_circle_ends),
+        cmocka_unit_test(aggregates),
+        cmocka_unit_test(aggregates_groups_apart),
         cmocka_unit_test(bad_aggregates),
+        cmocka_unit_test(a_replaced_aggregate_sends_what_it_has_and_a_deleted_one_does_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
