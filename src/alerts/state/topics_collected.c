@@ -63,13 +63,11 @@ bool kap_topics_take_collected(struct kap_topics *ts, struct kap_str item, int64
         return false;
     struct kap_handler *h = kap_topics_handler(ts, topic, id);
     if (h && h->type->each_collected) {
-        struct kap_handler_env env;
-        kap_topics_env(ts, h->type, &env);
         if (is_first) {
             h->type->state_close(h->state);
             memset(h->state, 0, h->type->state_size);
         }
-        h->tick_ns = h->type->collect(h->options, h->state, &env, ev, now_ns - (int64_t)age_ns);
+        kap_topics_run_internal(ts, h, ev, now_ns - (int64_t)age_ns);
     }
     kap_handler_unref(h);
     kap_event_unref(ev);

@@ -166,6 +166,31 @@ static void a_replaced_aggregate_sends_what_it_has_and_a_deleted_one_does_not(vo
     world_close(&w);
 }
 
+static void copy_item(void *to, struct kap_str item)
+{
+    kap_buf_add(to, item);
+}
+
+static void a_joining_member_ends_the_interval_that_it_has_taken(void **state)
+{
+    KAP_AUTO_BUF struct kap_buf item = { 0 };
+    struct world w[2];
+    struct kap_error err;
+    for (size_t i = 0; i < KAP_COUNT(w); i++) {
+        world_open(&w[i]);
+        assert_int_equal(
+            define(&w[i], "{topic: in, id: agg, kind: aggregate, options: {interval: 100, topic: out}}", &err), KAP_OK);
+    }
+    apply(&w[0], "in", "a", KAP_LEVEL_WARNING, 1, 1000);
+    kap_topics_each_collected(w[0].topics, 1030, copy_item, &item);
+    assert_true(kap_topics_take_collected(w[1].topics, kap_buf_str(&item), 5000));
+    assert_int_equal(kap_topics_next(w[1].topics), 5070);
+    (void)kap_topics_tick(w[1].topics, 5070);
+    assert_int_equal(w[1].n, 1);
+    for (size_t i = 0; i < KAP_COUNT(w); i++)
+        world_close(&w[i]);
+}
+
 static void aggregates_groups_apart(void **state)
 {
     struct world w;
@@ -226,6 +251,7 @@ int main(void)
         cmocka_unit_test(aggregates),
         cmocka_unit_test(aggregates_groups_apart),
         cmocka_unit_test(bad_aggregates),
+        cmocka_unit_test(a_joining_member_ends_the_interval_that_it_has_taken),
         cmocka_unit_test(a_replaced_aggregate_sends_what_it_has_and_a_deleted_one_does_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
