@@ -48,6 +48,8 @@ static bool follows(const struct record *r, const struct kap_delivery_event *ev,
     const bool is_of_later_entry = ev->is_of_entry && r->raised_ns && ev->raised_ns > r->raised_ns;
     if (is_of_later_entry && !r->is_of_other_log) /* A log has each point once. */
         return true;
+    if (r->is_of_other_log && ev->time_ns == r->message_ns && ev->level == r->level)
+        return false;
     if (!ev->after_ns || ev->after_ns != r->message_ns || ev->previous != r->level)
         return is_of_later_entry ? ev->time_ns >= r->message_ns : is_quiet && ev->time_ns > r->message_ns;
     /* Its previous event looks like the latest accepted one. Of several events with one time, it may be an earlier one. */
