@@ -93,7 +93,6 @@ void alert_lost_past(struct kap_node *n, void *state, const struct kap_lost_past
     const bool is_full = is_filled && (uint64_t)lost->last_ns - (uint64_t)lost->first_ns >= (uint64_t)span_ns;
     if (reach.results > 0 && !is_filled && !counting->seen)
         *counting = (struct counting){ kap_map_new(), reach.results, kap_node_now(n) + COUNTS_NS, by_change };
-    /* Members with release 0.2.0 cannot read a snapshot that has this, so it is left out for a task that just begins. */
     if (span_ns > 0 && (by_change || !is_full))
         ((struct state *)state)->partial = (struct partial){
             .span_ns = span_ns, .since_ns = lost->first_ns, .by_change = by_change, .is_saved = by_change || is_filled

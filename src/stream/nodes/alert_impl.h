@@ -78,7 +78,7 @@ struct partial {
     int64_t span_ns;  /* that they need; 0: they are full */
     int64_t since_ns; /* they have the points from then on; INT64_MAX: they have none yet */
     bool by_change;   /* they lost their state in a change of the script */
-    bool is_saved;    /* snapshots have this */
+    bool is_saved;    /* snapshots have this even if the task has had no message since its start */
     bool is_logged;
 };
 

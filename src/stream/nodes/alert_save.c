@@ -2,6 +2,7 @@
 #include "stream/nodes/alert_impl.h"
 
 #include "base/mem.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/snapshot.h"
 
@@ -144,10 +145,12 @@ void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, 
         save_group(s, gs, g, out);
     for (int l = KAP_LEVEL_INFO; l < LEVELS && s->compiled; l++)
         any = any || s->compiled->level_states[l] || s->compiled->reset_states[l];
-    if (g || !(any || s->partial.is_saved))
+    /* A new task without data needs no checkpoint, as it begins to wait again at its next start. */
+    const bool waits = s->partial.span_ns && (s->partial.is_saved || kap_counter_get(&n->shard->first->moves) > 0);
+    if (g || !(any || waits))
         return;
-    struct kap_snap w = kap_snap_writer(out, s->partial.is_saved ? SNAPSHOT_VERSION : PLAIN_VERSION);
-    if (s->partial.is_saved) {
+    struct kap_snap w = kap_snap_writer(out, waits ? SNAPSHOT_VERSION : PLAIN_VERSION);
+    if (waits) {
         kap_snap_i64(&w, s->partial.span_ns);
         kap_snap_i64(&w, s->partial.since_ns);
         kap_snap_byte(&w, s->partial.by_change);
