@@ -379,6 +379,49 @@ class Recovery(unittest.TestCase):
         wait_for('the recovery', lambda: sink.all()[-1].event['level'] == 'OK')
         self.assertEqual([d.event['time'][-3:-1] for d in sink.all()], ['10', '20', '15', '30'])
 
+    def test_a_late_point_raises_its_alert_after_its_task_has_moved(self):
+        sink = self.sink()
+        owner, other = self.make_with_one_replica(ALERT % sink.url)
+        wait_one_view(self.members)
+        self.write(['m,host=a,dc=x v=1 10'], [other])
+        self.levels(sink, 1)
+        owner.stop()
+        self.write(['m,host=a,dc=x v=0 5'], [other])
+        self.assertEqual(self.levels(sink, 2), [('a', 'CRITICAL'), ('a', 'OK')])
+
+    def test_each_leader_publishes_and_aggregates_the_alerts_of_late_points(self):
+        published, summaries = self.sink(), self.sink()
+        a, _ = self.make(ALERT.replace(".post('%s')", ".topic('in')"))
+        a.post('/alerts/topics/published/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': published.url}})
+        a.post('/alerts/topics/sums/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': summaries.url}})
+        a.post('/alerts/topics/in/handlers', {'id': 'p', 'kind': 'publish', 'options': {'topics': ['published']}})
+        a.post('/alerts/topics/in/handlers', {'id': 's', 'kind': 'aggregate', 'options': {'id': 'all', 'interval': 10**8, 'topic': 'sums'}})
+        wait_for('all have the handlers', lambda: all(len(m.get('/alerts/topics/in/handlers')['handlers']) == 2 for m in self.members))
+        for n, levels in enumerate((['CRITICAL'], ['CRITICAL', 'OK'])):
+            for member in self.members * n:
+                member.stop()
+                member.start()
+                self.await_task()
+            self.write([f'm,host=a,dc=x v={1 - n} {10 - n}'])
+            for sink in (published, summaries):
+                self.assertEqual([level for _, level in self.levels(sink, n + 1)], levels)
+
+    def test_an_alert_waits_for_a_full_window_over_a_restart(self):
+        sink = self.sink()
+        script = ALERT.replace('|alert()', "|window().period(20s).every(5s)|sum('v').as('v')|alert()").replace('> 0', '> 12')
+        a, = self.make(script % sink.url, names=('serverA',))
+        self.write([f'm,host=a v=1 {t}' for t in range(100, 130)])
+        self.levels(sink, 1)
+        for status in ('disabled', 'enabled'):
+            self.assertEqual(a.request('PATCH', '/kapacitor/v1/tasks/t', {'status': status})[0], 200)
+        self.write([f'm,host=a v=1 {t}' for t in range(130, 133)])
+        a.stop()
+        self.start_all()
+        self.write([f'm,host={host} v=1 {t}' for host in ('a', 'marker') for t in range(133, 170)])
+        wait_for('the marker', lambda: any(d.event['id'] == 'marker' for d in sink.all()))
+        wait_delivered(self.members)
+        self.assertEqual(self.levels(sink, 2), [('a', 'CRITICAL'), ('marker', 'CRITICAL')])
+
     def test_a_late_point_keeps_the_last_word(self):
         sink = self.sink()
         self.make(ALERT % sink.url, names=('serverA',))

@@ -195,6 +195,7 @@ static void flush(const struct options *o, struct state *s, const struct kap_han
     struct kap_event *agg = gather(o, w);
     if (env->topics)
         agg->level = open_level(s, w, env->topics);
+    agg->is_of_leader = !env->follows;
     free_window(w);
     env->publish(env->ctx, agg->topic, agg);
     kap_event_unref(agg);

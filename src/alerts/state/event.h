@@ -52,6 +52,7 @@ struct kap_event {
     int64_t batch_ns, after_ns;
     uint16_t replica;
     bool is_of_entry;
+    bool is_of_leader; /* no other member makes this event. It is not in the binary form either */
     /* content */
     enum kap_level previous; /* of the latest notification; */
     enum kap_level before;   /* of the topic, set there */

@@ -12,6 +12,8 @@ struct kap_delivery_event alerts_delivery_event(struct kap_event *ev)
     if (!ev->source[0])
         kap_event_source(ev, ev->source);
     const bool derived = ev->published > 0 || ev->task.n == 0;
+    /* A published event has the `sequence` of its origin in the log, so that is equal on all members too. */
+    const bool is_of_entry = ev->is_of_entry || (ev->published > 0 && ev->task.n > 0);
     return (struct kap_delivery_event){ .source = { ev->source[0], ev->source[1] },
                                         .topic = ev->topic,
                                         .id = ev->id,
@@ -19,9 +21,9 @@ struct kap_delivery_event alerts_delivery_event(struct kap_event *ev)
                                         .batch_ns = ev->batch_ns,
                                         .after_ns = ev->after_ns,
                                         .raised_ns = (int64_t)ev->sequence,
-                                        .is_of_entry = ev->is_of_entry,
+                                        .is_of_entry = is_of_entry,
                                         .replica = derived ? 0 : ev->replica,
-                                        .is_single = ev->replayed && !derived,
+                                        .is_single = (ev->replayed && !derived) || ev->is_of_leader,
                                         .level = (int32_t)ev->level,
                                         .previous = (int32_t)ev->previous,
                                         .tells_changes = ev->tells_changes && ev->recoverable && !derived,

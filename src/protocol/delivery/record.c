@@ -40,20 +40,22 @@ struct output_id record_next(const struct record *r, struct pace *own, const str
     return own->at;
 }
 
+static bool is_of_later_entry(const struct record *r, const struct kap_delivery_event *ev)
+{
+    return ev->is_of_entry && r->raised_ns && ev->raised_ns > r->raised_ns;
+}
+
 /* Whether the event comes after the latest accepted one. */
 static bool follows(const struct record *r, const struct kap_delivery_event *ev, bool is_quiet)
 {
     if (r->is_of_batch && ev->batch_ns && ev->batch_ns != r->message_ns)
         return ev->batch_ns > r->message_ns;
-    const bool is_of_later_entry = ev->is_of_entry && r->raised_ns && ev->raised_ns > r->raised_ns;
-    if (is_of_later_entry && !r->is_of_other_log) /* A log has each point once. */
-        return true;
     if (r->is_of_other_log && ev->time_ns == r->message_ns && ev->level == r->level)
         return false;
     if (!ev->after_ns || ev->after_ns != r->message_ns || ev->previous != r->level)
-        return is_of_later_entry ? ev->time_ns >= r->message_ns : is_quiet && ev->time_ns > r->message_ns;
+        return is_of_later_entry(r, ev) ? ev->time_ns >= r->message_ns : is_quiet && ev->time_ns > r->message_ns;
     /* Its previous event looks like the latest accepted one. Of several events with one time, it may be an earlier one. */
-    return ev->time_ns != ev->after_ns || is_of_later_entry || (r->newest.n == 1 && is_quiet);
+    return ev->time_ns != ev->after_ns || is_of_later_entry(r, ev) || (r->newest.n == 1 && is_quiet);
 }
 
 /* The recovery of a batch has the time at which the next batch begins. */
@@ -73,7 +75,8 @@ static bool is_out_of_reach(const struct record *r, const struct kap_delivery_ev
 struct output_id record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev,
                                const struct record_context *context)
 {
-    if (context->is_single || changes_at_the_same_time(r, ev) ||
+    const bool has_new_point = is_of_later_entry(r, ev) && !r->is_of_other_log; /* A log has each point once. */
+    if (context->is_single || has_new_point || changes_at_the_same_time(r, ev) ||
         (own->state == PACE_UNSURE && follows(r, ev, context->is_quiet)) ||
         (context->is_quiet && is_out_of_reach(r, ev, context->wall_ns)))
         own->at = (struct output_id){ r->newest.time_ns, r->newest.n + 1 };

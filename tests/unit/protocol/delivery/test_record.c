@@ -145,7 +145,7 @@ TEST(a_late_point_of_a_later_entry_is_new_unless_it_may_be_from_another_log)
     const struct kap_delivery_event late = { .time_ns = 5, .raised_ns = 101, .is_of_entry = true };
     for (int is_of_other_log = 0; is_of_other_log <= 1; is_of_other_log++) {
         struct record r = { 0 };
-        struct pace donor = { 0 }, taker = { .state = PACE_UNSURE };
+        struct pace donor = { 0 }, taker = { 0 };
         assert_true(raises(&r, &donor, &busy, first));
         r.is_of_other_log = is_of_other_log;
         assert_int_equal(raises(&r, &taker, &busy, late), !is_of_other_log);
