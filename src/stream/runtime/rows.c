@@ -88,8 +88,8 @@ static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, u
 
 /* --- several at once --- */
 
-struct
-    states { /* of a node. A copy stays in registers, while the node would be read again after each store of a byte. */
+/* The group states of a node. A copy stays in registers, while the node would be read again after each store of a byte. */
+struct states {
     struct kap_group_state *const *by_index;
     uint8_t *silences;
     uint32_t n;
