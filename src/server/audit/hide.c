@@ -123,8 +123,8 @@ static void hide_scripts(json_t *versions[2])
     const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
     struct kap_map *secret_vars = kap_map_new();
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    if (kap_json_get_str(versions[0], "script")
-            .n) /* A var that has become secret is hidden in the earlier script too. */
+    /* A var that has become secret is hidden in the earlier script too. */
+    if (kap_json_get_str(versions[0], "script").n)
         kap_tick_hide_secrets(kap_json_get_str(versions[1], "script"), &registry, secret_vars, &shown);
     for (int i = 0; i < 2; i++) {
         kap_buf_reset(&shown);
