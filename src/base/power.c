@@ -33,8 +33,20 @@ static struct scaled power(struct scaled x, int64_t n, double factor)
     return result;
 }
 
+/* The same products without scaling, which changes no digit while they stay within the range of a double. */
+static double small_power(double x, unsigned n)
+{
+    double result = 1;
+    for (; n; n >>= 1, x *= x)
+        if (n & 1)
+            result *= x;
+    return result;
+}
+
 double kap_pow(double x, double y)
 {
+    if (y >= 1 && y <= 64 && y == (unsigned)y && fabs(x) >= 0x1p-15 && fabs(x) <= 0x1p15)
+        return small_power(x, (unsigned)y);
     double whole;
     double rest = modf(fabs(y), &whole);
     if (!isfinite(x) || !isfinite(y) || x == 0 || y == 0 || whole >= 0x1p63 || (rest != 0 && x < 0))
