@@ -50,8 +50,6 @@ static bool follows(const struct record *r, const struct kap_delivery_event *ev,
 {
     if (r->is_of_batch && ev->batch_ns && ev->batch_ns != r->message_ns)
         return ev->batch_ns > r->message_ns;
-    if (r->is_of_other_log && ev->time_ns == r->message_ns && ev->level == r->level)
-        return false;
     if (!ev->after_ns || ev->after_ns != r->message_ns || ev->previous != r->level)
         return is_of_later_entry(r, ev) ? ev->time_ns >= r->message_ns : is_quiet && ev->time_ns > r->message_ns;
     /* Its previous event looks like the latest accepted one. Of several events with one time, it may be an earlier one. */

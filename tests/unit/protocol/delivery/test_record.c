@@ -153,19 +153,6 @@ TEST(a_late_point_of_a_later_entry_is_new_unless_it_may_be_from_another_log)
     }
 }
 
-TEST(the_latest_event_of_another_log_is_not_repeated_for_a_later_entry)
-{
-    struct record r = { 0 };
-    struct pace there = { 0 }, here = { .state = PACE_UNSURE };
-    struct kap_delivery_event ev = {
-        .time_ns = 10, .after_ns = 9, .level = 3, .previous = 3, .raised_ns = 100, .is_of_entry = true
-    };
-    assert_true(raises(&r, &there, &busy, ev));
-    r.is_of_other_log = true;
-    ev.raised_ns++;
-    assert_false(raises(&r, &here, &busy, ev));
-}
-
 TEST(a_task_that_starts_again_repeats_nothing)
 {
     struct record r = { 0 };
@@ -249,7 +236,6 @@ int main(void)
         cmocka_unit_test(a_new_replica_may_continue_at_the_same_data_time),
         cmocka_unit_test(entries_order_the_events_of_one_time_for_a_replica_with_a_transferred_state),
         cmocka_unit_test(a_late_point_of_a_later_entry_is_new_unless_it_may_be_from_another_log),
-        cmocka_unit_test(the_latest_event_of_another_log_is_not_repeated_for_a_later_entry),
         cmocka_unit_test(a_task_that_starts_again_repeats_nothing),
         cmocka_unit_test(a_time_ahead_of_the_clock_holds_nothing_back),
         cmocka_unit_test(each_change_counts_once_in_order),
