@@ -3,13 +3,18 @@
 
 usage: test_replicas.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import json
 import pathlib
+import re
 import signal
 import sys
+import time
 import unittest
+import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import ROOT, Cluster, Sink, kill_together, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 CONFIG = f'''[udf.functions.average]
@@ -21,13 +26,13 @@ START = 1700000000
 
 
 class Replicas(unittest.TestCase):
-    def begin(self, nodes=''):
+    def begin(self, nodes='', source="stream|from().measurement('m')", config=CONFIG):
         """The task is older than the cluster."""
         self.sink = Sink()
         self.addCleanup(self.sink.close)
-        self.cluster = self.enterContext(Cluster(BUILD, ('a', 'b'), CONFIG))
+        self.cluster = self.enterContext(Cluster(BUILD, ('a', 'b'), config))
         self.members = self.cluster.start().members
-        script = (f"stream|from().measurement('m').groupBy('host'){nodes}|alert().id('{{{{ index .Tags \"host\" }}}}')"
+        script = (f"{source}.groupBy('host'){nodes}|alert().id('{{{{ index .Tags \"host\" }}}}')"
                   f".crit(lambda: \"v\" > 0).stateChangesOnly().post('{self.sink.url}')")
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
         self.cluster.join()
@@ -52,6 +57,28 @@ class Replicas(unittest.TestCase):
         leader.write(''.join(f'm,host={host},cpu=0 v=0 {START}\nm,host={host},cpu=1 v=1 {START - 1}\n' for host in hosts), precision='s')
         follower.process.send_signal(signal.SIGCONT)
         self.assertEqual(sorted(self.sent(1)), [(host, 'CRITICAL') for host in hosts])
+
+    def test_a_replica_that_lags_sends_no_recovery_for_a_new_host_of_a_query(self):
+        ranges = {}
+
+        def respond(request):  # Each range has a new host, which is critical in the next one.
+            end = re.search("time < '(.*?)'", urllib.parse.unquote_plus(request.path + request.body.decode()))
+            n = ranges.setdefault(end[1], len(ranges) + 1) if end else 0
+            series = [{'name': 'm', 'tags': {'host': f'h{n - v}'}, 'columns': ['time', 'v'], 'values': [['2023-01-01T00:00:00Z', v]]}
+                      for v in (0, 1)]
+            return 200, json.dumps({'results': [{'series': series} if end else {}]}).encode()
+
+        influxdb = Endpoint(respond)
+        self.addCleanup(influxdb.close)
+        self.begin(source="batch|query('SELECT v FROM machine.autogen.m').period(1m).every(100ms).cluster('db')",
+                   config=f'[[influxdb]]\n  enabled = true\n  name = "db"\n  urls = ["{influxdb.url}"]\n  disable-subscriptions = true\n')
+        for _ in range(5):  # The follower then reads the rows together with the leader's events.
+            self.members[1].process.send_signal(signal.SIGSTOP)
+            time.sleep(0.5)
+            self.members[1].process.send_signal(signal.SIGCONT)
+            last = f'h{len(ranges) + 3}'
+            wait_for('later alerts', lambda: any(d.event['id'] == last for d in self.sink.all()))
+        self.assertEqual([d.event['id'] for d in self.sink.all() if d.event['level'] == 'OK'], [])
 
     def test_a_function_that_reads_its_points_again_repeats_no_alert(self):
         self.begin("@average().field('v').size(1).as('v')")

@@ -78,7 +78,9 @@ static void deliver(struct kap_shard *s, void *ctx)
     d->has_begun = true;
     kap_node_count(node, KAP_QUERY_BATCHES, 1);
     kap_node_count(node, KAP_QUERY_POINTS, (int64_t)d->block->n);
+    s->tick_ns = d->tick_ns;
     kap_shard_block(s, node, d->block);
+    s->tick_ns = 0;
 }
 
 static enum kap_status take_block(void *ctx, struct kap_block *block, struct kap_error *err)
@@ -149,8 +151,10 @@ static void report_progress(struct kap_shard *s, void *ctx)
     const struct asker *a = d->asker;
     const struct kap_progress p = { .time_ns = kap_batch_source_progress(a->source, a->anchor_ns, d->tick_ns) };
     struct kap_node *node = kap_shard_node(s, kap_batch_source_node(a->source)->name);
+    s->tick_ns = d->tick_ns;
     kap_shard_answered(s, node, kap_batch_source_time(a->source, d->tick_ns));
     kap_shard_progress(s, node, &p);
+    s->tick_ns = 0;
     s->queried_ns = KAP_MAX(s->queried_ns, d->queried_ns);
     end_answer(s, d);
 }

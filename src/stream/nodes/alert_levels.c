@@ -234,10 +234,10 @@ static struct latest known_of(struct kap_node *n, const struct state *s, const s
     return latest && latest->id == id && latest->time_ns >= known.time_ns ? *latest : known;
 }
 
-/* Another replica has raised it for the present entry of the log, or for a later one. */
+/* Another replica has raised it for the present entry of the log or the present query, or for a later one. */
 static bool is_raised_since(const struct kap_node *n, const struct latest *known)
 {
-    return kap_node_has_replicas(n) && known->raised_ns >= kap_node_now(n);
+    return kap_node_has_replicas(n) && known->raised_ns >= kap_node_input_time(n);
 }
 
 bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
@@ -291,6 +291,15 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
     return true;
 }
 
+/* The alert was open before the present message. A query has one batch for each group, and the event of a batch may have an
+ * earlier time than the batch. */
+static bool began_before(const struct kap_node *n, const struct state *s, const struct latest *known, int64_t time_ns)
+{
+    if (s->batch.n && known->raised_ns == n->shard->first->tick_ns)
+        return known->duration_ns > 0;
+    return known->time_ns >= time_ns && (uint64_t)known->duration_ns > (uint64_t)known->time_ns - (uint64_t)time_ns;
+}
+
 /* Another replica is ahead, and this one will compute its event itself. With that level an earlier message would be a recovery,
  * and the history would count it twice. */
 static bool is_ahead(const struct kap_node *n, const struct state *s, const struct latest *known, int64_t time_ns)
@@ -298,9 +307,7 @@ static bool is_ahead(const struct kap_node *n, const struct state *s, const stru
     if (time_ns <= known->time_ns &&
         (kap_node_continues_replica(n) || (s->cfg->use_flapping && kap_node_has_replicas(n))))
         return true;
-    const bool began_before = known->time_ns >= time_ns &&
-                              (uint64_t)known->duration_ns > (uint64_t)known->time_ns - (uint64_t)time_ns;
-    return known->is_of_run && !began_before && is_raised_since(n, known);
+    return known->is_of_run && is_raised_since(n, known) && !began_before(n, s, known, time_ns);
 }
 
 /* Receivers have another level than that of the restored state's latest event. */

@@ -86,6 +86,11 @@ int64_t kap_node_now(const struct kap_node *n)
     return kap_clock_wall(n->shard->services->clock);
 }
 
+int64_t kap_node_input_time(const struct kap_node *n)
+{
+    return n->shard->first->tick_ns ? n->shard->first->tick_ns : kap_node_now(n);
+}
+
 struct kap_arena *kap_node_scratch(struct kap_node *n)
 {
     return n->shard->scratch;

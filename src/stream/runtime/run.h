@@ -108,6 +108,7 @@ struct kap_shard {
     bool is_overtaken;         /* in a recovery: a later point of the present one's series has an earlier time */
     bool overlaps;             /* see kap_held.overlaps; of the first */
     int64_t queried_ns;        /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */
+    int64_t tick_ns;           /* of a batch task: that of the answer which it processes; 0: there is none */
     unsigned answers;          /* of a batch task: those that it has had only a part of so far */
     _Atomic bool has_replicas; /* see kap_node_has_replicas(); of the first */
     bool continues_replica;    /* see kap_node_continues_replica(); of the first */
