@@ -36,6 +36,9 @@ def slow_down(network: Network, names: list[str], delay: float) -> None:
 
 
 def carry(other_end: dict[int, int], inner: set[int], hub: bytes, delay: float) -> None:
+    # A kernel carries frames before it runs any process. A wire that waits for a processor would be a cut that no schedule has.
+    with contextlib.suppress(PermissionError):      # Some containers have no real-time priorities.
+        os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
     waiting: collections.deque[tuple[float, int, bytes]] = collections.deque()
     while True:
         timeout = max(0.0, waiting[0][0] - time.monotonic()) if waiting else None
