@@ -98,9 +98,9 @@ def check(b: Builds, seed: int) -> list[Step]:
             Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving'),
             *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in optimised.items()),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} 1 --seconds 20', slots=2),
-            *end_to_end(b, 'KAP_SEED=1', {}),
             *(Step(f'judges/{name}', Load.TIMED, f'{JUDGE} {name.split(".")[0]} {b.release} {case}', (RELEASE,))
-              for name, case in JUDGED.items()),
+              for name, case in JUDGED.items()),  # They are the longest of their kind, so they start first.
+            *end_to_end(b, 'KAP_SEED=1', {}),
             Step('walk-through', Load.TIMED, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
 
 
