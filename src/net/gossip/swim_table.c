@@ -539,6 +539,13 @@ void swim_handle_dead(struct kap_swim *s, const struct kap_wire_accusation *a)
             answer_accuser(s, a->from);
         return;
     }
+    /* Our own extension: a member that returns from a partition declares the others dead. They have had no chance to refute
+     * that, so it only begins a suspicion. A real failure is suspected everywhere for seconds before it is declared. */
+    const bool left = kap_str_eq(a->from, a->node);
+    if (!left && node != s->self && node->pub.status == KAP_SWIM_ALIVE) {
+        swim_handle_suspect(s, a);
+        return;
+    }
     node->suspicion.running = false;
     if (node->state == KAP_WIRE_STATE_DEAD || node->state == KAP_WIRE_STATE_LEFT)
         return;
@@ -548,7 +555,6 @@ void swim_handle_dead(struct kap_swim *s, const struct kap_wire_accusation *a)
     }
     swim_broadcast_accusation(s, KAP_WIRE_DEAD, a->node, a);
     node->pub.incarnation = a->incarnation;
-    const bool left = kap_str_eq(a->from, a->node);
     swim_set_state(s, node, left ? KAP_WIRE_STATE_LEFT : KAP_WIRE_STATE_DEAD);
     KAP_AUTO_FREE char *by = kap_strndup(a->from.p ? a->from.p : "", a->from.n);
     swim_serf_gone(s, node, by);

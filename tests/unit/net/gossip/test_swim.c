@@ -483,11 +483,24 @@ TEST(confirmations_shorten_the_suspicion)
     }
 }
 
+TEST(a_member_that_nobody_has_suspected_can_refute_its_death)
+{
+    struct rig *r = rig_new();
+    give_alive(r, "x", 2, 1);
+    accuse(r, KAP_WIRE_DEAD, "x", 1, "y");
+    assert_int_equal(status(r, "x"), KAP_SWIM_SUSPECT);
+    give_alive(r, "x", 2, 2);
+    assert_int_equal(status(r, "x"), KAP_SWIM_ALIVE);
+    assert_false(saw(r, KAP_SWIM_EV_FAILED));
+    rig_free(r);
+}
+
 TEST(dead_from_itself_is_left_and_from_another_failed)
 {
     struct rig *r = rig_new();
     give_alive(r, "x", 2, 1);
     give_alive(r, "y", 3, 1);
+    accuse(r, KAP_WIRE_SUSPECT, "x", 1, "y");
     accuse(r, KAP_WIRE_DEAD, "x", 1, "y");
     accuse(r, KAP_WIRE_DEAD, "y", 1, "y");
     assert_int_equal(status(r, "x"), KAP_SWIM_FAILED);
@@ -499,6 +512,7 @@ TEST(a_failed_member_is_remembered_after_the_table_forgot_it_and_pinged)
 {
     struct rig *r = rig_new();
     give_alive(r, "x", 2, 5);
+    accuse(r, KAP_WIRE_SUSPECT, "x", 5, "y");
     accuse(r, KAP_WIRE_DEAD, "x", 5, "y");
     for (int i = 0; i < 60; i++) {
         run(r, KAP_S);
@@ -883,6 +897,7 @@ TEST(an_announced_leave_is_left_and_force_leave_turns_failed_into_left)
     assert_int_equal(status(r, "x"), KAP_SWIM_LEAVING);
     accuse(r, KAP_WIRE_DEAD, "x", 1, "y");
     assert_int_equal(status(r, "x"), KAP_SWIM_LEFT);
+    accuse(r, KAP_WIRE_SUSPECT, "y", 1, "z");
     accuse(r, KAP_WIRE_DEAD, "y", 1, "z");
     leave = (struct kap_serf_leave){ .ltime = 11, .node = KAP_STR("y"), .prune = true };
     give_serf(r, KAP_SERF_LEAVE, &kap_serf_leave_desc, &leave);
@@ -1233,6 +1248,7 @@ int main(void)
         cmocka_unit_test(a_suspect_that_does_not_refute_fails_after_four_seconds_in_a_small_cluster),
         cmocka_unit_test(a_refutation_ends_a_suspicion),
         cmocka_unit_test(confirmations_shorten_the_suspicion),
+        cmocka_unit_test(a_member_that_nobody_has_suspected_can_refute_its_death),
         cmocka_unit_test(dead_from_itself_is_left_and_from_another_failed),
         cmocka_unit_test(a_failed_member_is_remembered_after_the_table_forgot_it_and_pinged),
         cmocka_unit_test(who_answers_is_not_suspected),
