@@ -8,12 +8,13 @@ import pathlib
 import re
 import signal
 import sys
+import threading
 import time
 import unittest
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, Sink, kill_together, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
+from cluster import ROOT, Cluster, Sink, kill_together, soak_only, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -79,6 +80,27 @@ class Replicas(unittest.TestCase):
             last = f'h{len(ranges) + 3}'
             wait_for('later alerts', lambda: any(d.event['id'] == last for d in self.sink.all()))
         self.assertEqual([d.event['id'] for d in self.sink.all() if d.event['level'] == 'OK'], [])
+
+    @soak_only
+    def test_a_member_that_has_waited_long_for_a_state_waits_for_one_late_answer_too(self):
+        released = threading.Event()
+        self.addCleanup(released.set)
+        slow = Sink(lambda _: released.wait(60))
+        self.addCleanup(slow.close)
+        self.begin(f"|httpPost('{slow.url}').timeout(1m)")
+        donor, taker = self.members
+        taker.stop()
+        donor.write(f'm,host=h v=1 {START}', precision='s')
+        wait_for('the task waits for its request, and so gives no state', slow.all)
+        taker.start()
+        wait_for('two transfers have failed', lambda: taker.stats('kapacitor_handover')['failed'] >= 2, 30)
+        time.sleep(4.5)  # The third one fails after 5 s, and then the member asks who runs the task.
+        donor.process.send_signal(signal.SIGSTOP)
+        time.sleep(3.3)
+        donor.process.send_signal(signal.SIGCONT)
+        released.set()
+        self.await_tasks()
+        self.assertEqual(taker.stats('kapacitor_handover')['from_checkpoint'], 0)
 
     def test_a_function_that_reads_its_points_again_repeats_no_alert(self):
         self.begin("@average().field('v').size(1).as('v')")

@@ -21,6 +21,8 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     _Atomic int refs; /* + 1: a start that takes long uses its state and what is held for it */
     char *id;
     int64_t run_ns, sought_ns; /* see struct kap_task_here */
+    /* Since then it has known no donor. Time in which it waited for its turn at a donor must not use up the wait for one that is
+     * slow to answer, or is changing the task. */
     int64_t since_ns;
     int64_t state_since_ns; /* see kap_tasks_options.seeks */
     int64_t held_ns;        /* the position in the input log after which its input is held */

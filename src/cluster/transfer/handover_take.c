@@ -377,9 +377,12 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
             memcpy(tasks[i]->donor, peers[p].id, sizeof tasks[i]->donor);
         }
     }
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
         if (tasks[i]->awaits_fill)
             tasks[i]->awaited_ns = handover_now(h);
+        if (tasks[i]->donor[0])
+            tasks[i]->since_ns = handover_now(h);
+    }
     kap_free(presences);
     kap_free(best);
     return all_heard;
