@@ -207,6 +207,18 @@ static void powers_have_the_digits_of_go(void **state)
     assert_true(kap_pow10(23) == 1e23 && kap_pow10(-5) == 1e-5 && kap_pow10(309) == INFINITY && kap_pow10(-324) == 0);
 }
 
+/* Tiny bases take the general way. A factor that is a power of two changes no digit. */
+static void small_powers_have_the_digits_of_scaled_ones(void **state)
+{
+    struct kap_random r;
+    kap_random_seed(&r, 1);
+    for (int i = 0; i < 10000; i++) {
+        const double x = ldexp((double)(kap_random_below(&r, UINT64_C(1) << 52) | UINT64_C(1) << 52), -53);
+        const int n = 1 + i % 60;
+        assert_true(kap_pow(x, n) == ldexp(kap_pow(ldexp(x, -16), n), 16 * n));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +231,7 @@ int main(void)
         cmocka_unit_test(parsing_agrees_with_strtod),
         cmocka_unit_test(what_is_no_number_is_refused),
         cmocka_unit_test(powers_have_the_digits_of_go),
+        cmocka_unit_test(small_powers_have_the_digits_of_scaled_ones),
     };
     return RUN_TESTS(tests);
 }
