@@ -38,14 +38,6 @@ bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_
     return kap_alert_id(n, &s->compiled->texts, &known->id, sub, ret);
 }
 
-/* A number that identifies the name and tags of a group's message. If two of them have the same number, a failing
- * template of the ID is noticed when the event is created, not before. */
-uint32_t alert_number_of(const struct state *s, const struct kap_sym *name, const struct kap_tags *tags)
-{
-    const uint32_t of_tags = s->id_has_tags ? (uint32_t)((uintptr_t)tags >> 3) : 0;
-    return s->constant_id ? 1 : (of_tags ^ name->id * UINT32_C(0x9e3779b1)) | 1;
-}
-
 /* Whether the subject has an event ID. Messages without one are ignored. */
 bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                   int64_t time_ns)

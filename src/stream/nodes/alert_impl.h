@@ -200,6 +200,9 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
                         const struct kap_alert_verdict *v, struct kap_str id);
 /* While the task recovers: the topic has an event of the ID with this data time or a later one. */
 bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns);
+void alert_note_level(const struct state *s, struct alerted *g, enum kap_level level, int64_t time_ns);
+/* For a group that is ALERTED. True: a point that has the group's level needs only alert_note_level(). */
+bool alert_stays_silent(const struct kap_node *n, const struct state *s, const struct group *of, int64_t time_ns);
 /* Notes the level. True: an event has to be sent, and *v is complete. */
 bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct kap_alert_verdict *v, bool is_batch);
 /* Follows the alert table if that has ended the alert, as it does for a user. Call it before a message is evaluated. */
@@ -244,8 +247,13 @@ void alert_ids_add(struct kap_node *n, struct state *s, struct group *g, const s
 /* alert_events.c */
 /* False: the template failed. *ret is borrowed until the next call. */
 bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret);
-/* A number that identifies the name and tags of a group's message. */
-uint32_t alert_number_of(const struct state *s, const struct kap_sym *name, const struct kap_tags *tags);
+/* A number that identifies the name and tags of a group's message. If two of them have the same number, a failing
+ * template of the ID is noticed when the event is created, not before. */
+static inline uint32_t alert_number_of(const struct state *s, const struct kap_sym *name, const struct kap_tags *tags)
+{
+    const uint32_t of_tags = s->id_has_tags ? (uint32_t)((uintptr_t)tags >> 3) : 0;
+    return s->constant_id ? 1 : (of_tags ^ name->id * UINT32_C(0x9e3779b1)) | 1;
+}
 /* Whether the subject has an event ID. Messages without one are ignored. */
 bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                   int64_t time_ns);

@@ -358,6 +358,22 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     return true;
 }
 
+void alert_note_level(const struct state *s, struct alerted *g, enum kap_level level, int64_t time_ns)
+{
+    g->seen_ns = time_ns;
+    g->is_inherited = false;
+    add_level(s, g, level);
+}
+
+bool alert_stays_silent(const struct kap_node *n, const struct state *s, const struct group *of, int64_t time_ns)
+{
+    const struct alerted *g = of->alerted;
+    const bool may_be_ended = s->ends && g->ends != *s->ends;
+    return s->changes_only && !s->cfg->use_flapping && !s->partial.span_ns && !of->has_others &&
+           of->event_level == alert_current_level(of) && of->event_level != KAP_LEVEL_OK && !may_be_ended &&
+           !is_expired(n, s->cfg, g, time_ns) && !kap_node_recovers(n);
+}
+
 /* An event has to be sent if the level differs from that of the latest event. This may not be the level of the previous
  * point, as there are no events during flapping. */
 bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct kap_alert_verdict *v, bool is_batch)
@@ -366,9 +382,7 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
         return false;
     struct alerted *g = alert_alerted_of(n, s, of);
     v->previous = (enum kap_level)of->event_level;
-    g->seen_ns = v->time_ns;
-    g->is_inherited = false;
-    add_level(s, g, v->level);
+    alert_note_level(s, g, v->level, v->time_ns);
     const bool is_news = v->level != of->event_level, is_ok = v->level == KAP_LEVEL_OK;
     if (!is_news && (is_ok || (s->changes_only && !is_expired(n, s->cfg, g, v->time_ns))))
         return false;

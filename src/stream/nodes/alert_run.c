@@ -129,35 +129,52 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
         end_others(n, s, g, &sub, p);
 }
 
-/* Whether the point has no effect if its level is OK: the group is OK, there is an event ID, and no sample is
- * needed. */
-static bool is_fine(const struct state *s, const struct group *g, const struct kap_row_points *p, uint8_t at)
+/* Whether the point raises no event if its level is that of its group, has an event ID, and is not needed as a sample. */
+static bool is_routine(const struct kap_node *n, const struct state *s, const struct group *g,
+                       const struct kap_row_points *p, uint8_t at)
 {
-    return g->is != ALERTED && g->subject == alert_number_of(s, p->name, p->tags[at]) &&
-           p->time_ns[at] < s->judged.from_ns;
+    return g->subject == alert_number_of(s, p->name, p->tags[at]) && p->time_ns[at] < s->judged.from_ns &&
+           (g->is != ALERTED || alert_stays_silent(n, s, g, p->time_ns[at]));
 }
 
-/* Processes the leading rows that have no effect, and returns their number. */
+/* Sets the highest level whose condition holds, by the place of the row. Returns the number of rows that have one. */
+static uint32_t levels_of_rows(struct kap_node *n, const struct compiled *c, struct kap_rows r, uint8_t *ret)
+{
+    for (int l = KAP_LEVEL_INFO; l < LEVELS && r.n; l++) {
+        struct kap_rows matching;
+        if (!c->levels[l])
+            continue;
+        if (c->level_states[l])
+            return 0;
+        r.n = kap_rows_where(n, c->levels[l], NULL, &r, &matching);
+        for (uint32_t k = 0; k < matching.n; k++)
+            ret[matching.at[k]] = (uint8_t)l;
+    }
+    return r.n;
+}
+
+/* Processes the leading rows that raise no event, and returns their number. */
 static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     const struct state *s = state;
-    struct kap_rows fine = *r, alarming;
+    struct kap_rows routine = *r;
+    uint8_t levels[KAP_ROWS_MAX] = { KAP_LEVEL_OK };
     if (!s->compiled || s->compiled->when || s->partial.since_ns == INT64_MAX || s->counting.seen)
         return 0;
-    fine.n = 0;
-    while (fine.n < r->n && is_fine(s, gs[fine.n], r->points, r->at[fine.n]))
-        fine.n++;
-    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK && fine.n; l--) {
-        if (!s->compiled->levels[l])
-            continue;
-        const uint32_t judged = s->compiled->level_states[l]
-                                    ? 0
-                                    : kap_rows_where(n, s->compiled->levels[l], NULL, &fine, &alarming);
-        fine.n = 0;
-        while (fine.n < judged && (alarming.n == 0 || r->at[fine.n] != alarming.at[0]))
-            fine.n++;
+    uint32_t k = 0;
+    while (k < r->n && is_routine(n, s, gs[k], r->points, r->at[k]))
+        k++;
+    routine.n = k;
+    const uint32_t judged = levels_of_rows(n, s->compiled, routine, levels);
+    for (k = 0; k < judged; k++) {
+        const struct group *g = gs[k];
+        const uint8_t at = r->at[k];
+        if (levels[at] != alert_current_level(g))
+            break;
+        if (g->is == ALERTED)
+            alert_note_level(s, g->alerted, levels[at], r->points->time_ns[at]);
     }
-    return fine.n;
+    return k;
 }
 
 static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)

@@ -7,7 +7,7 @@
 #include "stream/engine/explain.h"
 #include "stream/engine/trace.h"
 
-enum { HOSTS = 60, LINES = 4000, TASKS_MAX = 16 };
+enum { HOSTS = 60, LINES = 4000, TASKS_MAX = 18 };
 
 /* Below "s", which groups by host. The nodes that run in lanes, windows that must not leave them, ends of lanes of all
  * kinds, and grouping anew behind them. */
@@ -33,6 +33,11 @@ static const char *const scripts[] = {
     "|httpOut('x')|gather()",
     "s.maxAge(20u)\ns|where(lambda: \"v\" > 1.0)|gather()",
     "s.maxAge(20u).where(lambda: \"v\" > 3.0)\ns|where(lambda: \"i\" < 2)|gather()",
+    "s|alert().warn(lambda: \"v\" > 0.3).crit(lambda: \"v\" > "
+    "0.6).stateChangesOnly().levelField('l').durationField('d')|gather()",
+    "s|alert().warn(lambda: \"v\" > 0.3).crit(lambda: \"v\" > 14.0).critReset(lambda: \"v\" < "
+    "7.0).stateChangesOnly(100u)"
+    ".levelField('l').durationField('d')|gather()",
 };
 
 /* --- what comes out --- */
