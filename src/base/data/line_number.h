@@ -145,9 +145,8 @@ KAP_WITH_AVX2 uint64_t kap_digits_value(__m128i text, unsigned whole, size_t n)
     return (both & UINT32_MAX) * 100000000 + (both >> 32);
 }
 
-/* Most numbers: up to fifteen characters, no sign, that end at `end`. Sixteen can be read. With `wanted` false it is only looked
- * whether it is one. Returns FLOAT or INT; MISSING: another form. */
-KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, bool wanted, union kap_cell *ret)
+/* Most numbers: up to fifteen characters, no sign, that end at `end`. Sixteen can be read. Returns FLOAT or INT; MISSING: another form. */
+KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, union kap_cell *ret)
 {
     const size_t n = (size_t)(end - p);
     const __m128i text = _mm_sub_epi8(_mm_loadu_si128((const __m128i *)(const void *)p), _mm_set1_epi8('0'));
@@ -160,9 +159,9 @@ KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, b
     const bool is_float = (other == 0) | (p[whole] == '.');
     if (!is_float && (p[whole] != 'i' || whole != ndigits))
         return KAP_MISSING;
-    if (wanted && is_float)
+    if (is_float)
         ret->f = (double)(int64_t)kap_digits_value(text, whole, ndigits) / kap_exact_power[ndigits - whole];
-    else if (wanted)
+    else
         ret->i = (int64_t)kap_digits_value(text, whole, ndigits);
     return is_float ? KAP_FLOAT : KAP_INT;
 }
@@ -176,6 +175,32 @@ KAP_WITH_AVX2 uint64_t kap_line_find_ends(const char *p)
     const uint32_t low = (uint32_t)_mm256_movemask_epi8(_mm256_cmpeq_epi8(_mm256_min_epu8(a, most), a));
     const uint32_t high = (uint32_t)_mm256_movemask_epi8(_mm256_cmpeq_epi8(_mm256_min_epu8(b, most), b));
     return (uint64_t)high << 32 | low;
+}
+
+/* The places of the characters from `least` to `most` among the next 64. */
+KAP_WITH_AVX2 uint64_t kap_line_find_range(const char *p, char least, char most)
+{
+    uint64_t places = 0;
+    for (int half = 0; half < 2; half++) {
+        const __m256i v = _mm256_loadu_si256((const __m256i *)(const void *)p + half);
+        const __m256i above = _mm256_sub_epi8(v, _mm256_set1_epi8(least));
+        const __m256i is_in = least == most
+                                  ? _mm256_cmpeq_epi8(v, _mm256_set1_epi8(least))
+                                  : _mm256_cmpeq_epi8(_mm256_min_epu8(above, _mm256_set1_epi8((char)(most - least))),
+                                                      above);
+        places |= (uint64_t)(uint32_t)_mm256_movemask_epi8(is_in) << 32 * half;
+    }
+    return places;
+}
+
+/* Whether several values among the next 64 characters are digits, perhaps with one point after the first or an i at the end.
+ * `starts` has a bit for the first character of each value, and `ends` for the character after it. */
+KAP_WITH_AVX2 bool kap_line_are_numbers(const char *p, uint64_t starts, uint64_t ends)
+{
+    const uint64_t values = ends - starts, digits = values & kap_line_find_range(p, '0', '9'), others = values ^ digits;
+    const uint64_t allowed = kap_line_find_range(p, '.', '.') | (kap_line_find_range(p, 'i', 'i') & ends >> 1);
+    /* The carry of the sum stops at the first character of each value that is no digit. */
+    return ((starts & ~digits) | (others & ~((digits + starts) & allowed))) == 0;
 }
 #endif
 

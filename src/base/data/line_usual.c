@@ -19,6 +19,7 @@
 enum {
     KEY_MAX = 30000,
     WRITE_AHEAD = 12, /* points */
+    NUMBER_MAX = 19,  /* characters; no integer of this length with its i is out of range */
     /* characters that can be read behind the newline of a line without `end`: more than any of these reads at once */
     BEHIND = 96,
 };
@@ -261,7 +262,8 @@ IN_EACH uint32_t fields(struct kap_line_parser *lp, const char **line, const cha
 }
 
 #ifdef KAP_LINE_VECTORS
-KAP_WITH_AVX2 uint32_t fields_between(struct kap_line_parser *lp, const char **line, bool wanted, union kap_cell *ret)
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
+wanted_fields(struct kap_line_parser *lp, const char **line, const char *body_end, union kap_cell *ret)
 {
     const struct kap_line_guess *g = lp->form->keys;
     const char *p = *line, *from = p;
@@ -273,8 +275,8 @@ KAP_WITH_AVX2 uint32_t fields_between(struct kap_line_parser *lp, const char **l
         if (ends == 0)
             ends = kap_line_find_ends(from = p);
         const char *stop = from + _tzcnt_u64(ends);
-        const enum kap_type type = kap_line_number_to(p, stop, wanted, &ret[n]);
-        if (type == KAP_MISSING || (wanted && type != g->type)) {
+        const enum kap_type type = kap_line_number_to(p, stop, &ret[n]);
+        if (type == KAP_MISSING || type != g->type) {
             const char *end = other_value(lp, n, p, &ret[n]);
             if (!end)
                 return 0;
@@ -292,16 +294,46 @@ KAP_WITH_AVX2 uint32_t fields_between(struct kap_line_parser *lp, const char **l
     return 0;
 }
 
-__attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
-wanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
+static __attribute__((noinline)) uint32_t any_fields(struct kap_line_parser *lp, const char **line, union kap_cell *ret)
 {
-    return fields_between(lp, line, true, ret);
+    return fields(lp, line, NULL, ret);
 }
 
+/* Fields that nobody reads are only checked. That is done for all numbers in 64 characters at once. */
 __attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
 unwanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
 {
-    return fields_between(lp, line, false, ret);
+    const struct kap_line_guess *const first = lp->form->keys, *g = first;
+    const char *from = *line;
+    uint64_t all = kap_line_find_ends(from), ends = all, starts = 0;
+    for (size_t at = 0; g < first + KAP_LINE_FIELDS; g++) {
+        if (!is_guess(g, from + at, NULL) && !other_key(lp, (uint32_t)(g - first), from + at))
+            break;
+        at += g->n;
+        if (ends == 0) {
+            if (!kap_line_are_numbers(from, starts, all))
+                break;
+            from += at;
+            all = ends = kap_line_find_ends(from);
+            at = starts = 0;
+        }
+        const size_t stop = _tzcnt_u64(ends);
+        if (stop - at > NUMBER_MAX)
+            break;
+        starts |= UINT64_C(1) << at;
+        ends = _blsr_u64(ends);
+        at = stop + 1;
+        if (from[stop] == ',')
+            continue;
+        if ((from[stop] != ' ' && from[stop] != '\n') || !kap_line_are_numbers(from, starts, all ^ ends))
+            break;
+        *line = from + stop;
+        return (uint32_t)(g - first) + 1;
+    }
+    const char *p = *line; /* A copy, so that the line's position can stay in a register. */
+    const uint32_t n = any_fields(lp, &p, ret);
+    *line = p;
+    return n;
 }
 #endif
 
@@ -346,8 +378,10 @@ IN_EACH const char *line(struct kap_line_parser *lp, const char *p, const char *
     struct kap_line_batch *b = lp->out;
     KAP_GROW(b->cells, b->cap_cells, b->ncells + KAP_LINE_FIELDS);
     KAP_GROW(b->points, b->cap, b->n + 1);
-    __builtin_prefetch(b->points + b->n + WRITE_AHEAD, 1); /* a worker had it last */
-    __builtin_prefetch(b->cells + b->ncells + WRITE_AHEAD * 2, 1);
+    if (wanted) {
+        __builtin_prefetch(b->points + b->n + WRITE_AHEAD, 1); /* a worker had it last */
+        __builtin_prefetch(b->cells + b->ncells + WRITE_AHEAD * 2, 1);
+    }
     const uint32_t n = read_fields(lp, &p, end, b->cells + b->ncells);
     const struct kap_line_shape *shape = n == 0 ? NULL : wanted ? shape_of(lp, n) : &kap_line_no_fields;
     if (!shape)

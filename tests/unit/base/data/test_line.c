@@ -256,6 +256,30 @@ static void assert_unwanted(struct kap_str body)
     kap_line_batch_done(&b);
 }
 
+/* Lines of numbers of all lengths, which end anywhere in the 64 characters that are checked at once. Most have one changed
+ * character. */
+static void test_unwanted_numbers(void **state)
+{
+    static const char others[] = "..ii-+e, =u/:\"";
+    struct kap_random r;
+    kap_random_seed(&r, 1);
+    for (int i = 0; i < 20000; i++) {
+        KAP_AUTO_BUF struct kap_buf b = { 0 };
+        kap_buf_adds(&b, "m v=1\nm");
+        for (uint64_t k = 0, fields = 1 + kap_random_below(&r, 12); k < fields; k++) {
+            const uint64_t digits = 1 + kap_random_below(&r, i % 2 ? 4 : 20), point = kap_random_below(&r, 2 * digits);
+            kap_buf_addf(&b, "%c%.*s%" PRIu64 "=", k ? ',' : ' ', i % 17, "usage.i0_guest_nice", k);
+            for (uint64_t d = 0; d < digits; d++)
+                kap_buf_addf(&b, "%d%s", (int)kap_random_below(&r, 10), d == point ? "." : "");
+            kap_buf_adds(&b, point >= digits && point % 2 ? "i" : "");
+        }
+        if (i % 4)
+            b.p[8 + kap_random_below(&r, b.n - 8)] = others[kap_random_below(&r, sizeof others - 1)];
+        kap_buf_addf(&b, "%s\nm v=1\n#%0100d\n", i % 3 ? " 5" : "", 0);
+        assert_unwanted(kap_buf_str(&b));
+    }
+}
+
 /* Random bytes of the characters that matter, and random changes to good lines: both parsers agree on all. */
 static void test_both_parsers_agree(void **state)
 {
@@ -542,6 +566,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_precisions, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_long, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_both_parsers_agree, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_unwanted_numbers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_pieces, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_write_and_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_many_series, set_up, tear_down),
