@@ -17,8 +17,8 @@ static bool gives(struct kap_tasks *t, const struct kap_definition *def, const s
  * until that is known, and begins the task if it is so. The others take the state from there. */
 static bool offers_state(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
 {
-    return def->enabled && t->opt.seeks && (t->restarts || (r->seeking && r->run_ns == def->run_ns)) &&
-           kap_tasks_saved_position(t, def->id);
+    const bool has_offered = r->seeking && (r->run_ns == def->run_ns || def->reloading);
+    return def->enabled && t->opt.seeks && (t->restarts || has_offered) && kap_tasks_saved_position(t, def->id);
 }
 
 /* All replicas then change at the same entry. A template may have thousands of tasks, whose replicas take a state instead. */

@@ -115,7 +115,8 @@ struct kap_task_here {
     bool starts;       /* absent: it has its state, and is present in a moment */
 };
 struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id);
-/* The position of this member's checkpoint of the task. 0: it has none, or only one from before the task's latest start. */
+/* The position of this member's checkpoint of the task. 0: it has none, or only one from before the task was enabled.
+ * A reload keeps the state, so a checkpoint from before it counts. */
 int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id);
 
 struct kap_task_begin {

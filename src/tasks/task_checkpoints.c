@@ -64,8 +64,12 @@ int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definitio
 int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id)
 {
     int64_t position_ns;
-    const bool is_saved = keeps(t) && kap_checkpoint_position(t->opt.checkpoints, id, &position_ns);
-    return is_saved && position_ns > kap_tasks_enabled_run(t, id) ? position_ns : 0;
+    if (!keeps(t) || !kap_checkpoint_position(t->opt.checkpoints, id, &position_ns))
+        return 0;
+    struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
+    const bool is_current = def && position_ns > (def->reloading ? def->last_enabled_ns : def->run_ns);
+    kap_definition_unref(def);
+    return is_current ? position_ns : 0;
 }
 
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)

@@ -108,6 +108,19 @@ class Recovery(unittest.TestCase):
         self.points(11, 11)
         self.expect_count(11)
 
+    def test_a_task_that_is_changed_during_a_restart_of_all_continues_from_the_member_that_ran_it_last(self):
+        owner, other = self.make_with_one_replica(COUNT, NO_LOG)
+        for member, first in (owner, 1), (other, 11):
+            self.points(first, first + 9, [member])
+            self.expect_count(first + 9, [member])
+            member.stop()
+        owner.start()
+        self.assertEqual(owner.request('PATCH', '/kapacitor/v1/tasks/t', {'script': COUNT + '|log()', 'reload': True})[0], 200)
+        other.start()
+        self.await_task([owner])
+        self.points(21, 21, [owner])
+        self.expect_count(21, [owner])
+
     def test_all_are_killed_after_a_checkpoint_and_again(self):
         self.make(COUNT, '[task]\n  snapshot-interval = "3s"\n')
         self.points(1, 10)

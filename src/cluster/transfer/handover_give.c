@@ -41,8 +41,8 @@ static struct presence presence_for(struct kap_handover *h, const Kap__Rpc__Task
 {
     const struct kap_task_here here = kap_tasks_here(h->tasks, kap_pb_str(ask->id));
     const bool same = (ask->run_ns == 0 || here.run_ns == ask->run_ns) &&
-                      (ask->graph == 0 || here.graph == ask->graph || here.presence == KAP_TASK_SEEKING || here.starts);
-    if (same)
+                      (ask->graph == 0 || here.graph == ask->graph || here.starts);
+    if (same || here.presence == KAP_TASK_SEEKING) /* A member that seeks keeps its checkpoint when the task changes. */
         return (struct presence){ here.presence, here.fills, here.starts };
     /* One of both members has not got a change of the task yet. The caller must not begin with an older state meanwhile. */
     return (struct presence){ .starts = here.presence == KAP_TASK_PRESENT && ask->run_ns &&
