@@ -206,7 +206,8 @@ bool alert_stays_silent(const struct kap_node *n, const struct state *s, const s
 /* Notes the level. True: an event has to be sent, and *v is complete. */
 bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct kap_alert_verdict *v, bool is_batch);
 /* Follows the alert table if that has ended the alert, as it does for a user. Call it before a message is evaluated. */
-void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, const struct kap_alert_subject *sub);
+void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, const struct kap_alert_subject *sub,
+                      int64_t time_ns);
 bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in);
 
 /* alert_doubt.c */

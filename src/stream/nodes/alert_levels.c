@@ -326,6 +326,26 @@ static bool is_behind_topic(const struct group *of, const struct latest *known)
     return known->time_ns > last_ns || (known->time_ns == last_ns && differs_from_topic(of, known));
 }
 
+static int64_t beginning_of(const struct latest *known)
+{
+    const bool has_duration = known->duration_ns >= 0 && known->time_ns > INT64_MIN + known->duration_ns;
+    return has_duration ? known->time_ns - known->duration_ns : INT64_MIN;
+}
+
+/* Continues after the topic's event, for a group that is ALERTED. */
+static void adopt(const struct state *s, struct group *of, const struct latest *known)
+{
+    struct alerted *g = of->alerted;
+    g->seen_ns = known->time_ns;
+    add_level(s, g, known->level);
+    triggered(s, g, known->time_ns);
+    /* The alert goes on, and so does its duration. If that is 0, it has ended and begun again since the snapshot. */
+    if (beginning_of(known) != INT64_MIN)
+        g->first_ns = beginning_of(known);
+    g->is_adopted = true;
+    of->event_level = known->level & 3U;
+}
+
 /* The first message of an ID: its level is that of the topic. */
 bool alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                  struct kap_str id, int64_t time_ns)
@@ -346,14 +366,8 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     }
     struct alerted *g = alert_alerted_of(n, s, of);
     alert_know_id(s, g, id);
-    g->seen_ns = known.time_ns;
-    add_level(s, g, known.level);
-    triggered(s, g, known.time_ns);
-    /* The alert goes on, and so does its duration. If that is 0, it has ended and begun again since the snapshot. */
-    if (known.duration_ns >= 0 && known.time_ns > INT64_MIN + known.duration_ns)
-        g->first_ns = known.time_ns - known.duration_ns;
-    g->is_inherited = g->is_adopted = true;
-    of->event_level = known.level & 3U;
+    adopt(s, of, &known);
+    g->is_inherited = true;
     alert_forget_if_over(n, s, of);
     return true;
 }
@@ -398,16 +412,24 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
 
 /* --- ends that the node does not raise --- */
 
-void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, const struct kap_alert_subject *sub)
+void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, const struct kap_alert_subject *sub,
+                      int64_t time_ns)
 {
     struct kap_str id;
     if (of->is != ALERTED || of->event_level == KAP_LEVEL_OK || !s->ends || of->alerted->ends == *s->ends)
         return;
     struct alerted *g = of->alerted;
-    g->ends = *s->ends;
-    if (!alert_event_id(n, s, sub, &id))
+    const uint32_t ends = *s->ends;
+    const struct latest known = alert_event_id(n, s, sub, &id) ? known_of(n, s, sub->group, id)
+                                                               : (struct latest){ .time_ns = INT64_MIN };
+    /* Another replica has followed the end first, and has opened the alert again. If it is ahead, a later message looks again. */
+    const bool is_reopened = kap_node_has_replicas(n) && known.level != KAP_LEVEL_OK &&
+                             beginning_of(&known) > g->first_ns;
+    if (is_reopened && known.time_ns > time_ns)
         return;
-    const struct latest known = known_of(n, s, sub->group, id);
+    g->ends = ends;
+    if (is_reopened)
+        adopt(s, of, &known);
     if (known.level != KAP_LEVEL_OK || known.time_ns <= g->last_ns || is_raised_since(n, &known))
         return;
     add_level(s, g, KAP_LEVEL_OK);

@@ -67,7 +67,7 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
                         const struct kap_point *p)
 {
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
-    alert_follow_end(n, s, g, sub);
+    alert_follow_end(n, s, g, sub, p->time_ns);
     const bool is_ignored = !alert_level_of(n, s, p, alert_current_level(g), &v.level) &&
                             (s->keeps_level || continues_previous(g, p));
     if (is_ignored)
@@ -216,7 +216,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     if (!alert_has_id(n, s, g, &sub, b->time_ns) || s->batch.n == 0)
         return;
     struct kap_alert_verdict v;
-    alert_follow_end(n, s, g, &sub);
+    alert_follow_end(n, s, g, &sub, b->time_ns);
     const struct kap_point *chosen = level_of_batch(n, s, g, &v.level);
     if (!chosen)
         return;
