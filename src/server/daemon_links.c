@@ -234,7 +234,7 @@ static enum kap_status source_start(void *ctx, const struct kap_task_copy *task,
 {
     const struct kap_daemon *d = ctx;
     return kap_batches_start(d->batches, id, task->graph, task->dbrps, task->ndbrps, run_ns,
-                             (struct kap_batch_past){ from->queried_ns, from->is_restart }, err);
+                             (struct kap_batch_past){ from->queried_ns, from->is_restart, from->enabled_ns }, err);
 }
 
 static void source_stop(void *ctx, struct kap_str id)

@@ -166,6 +166,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
         kap_tasks_save_soon(t);
     if (!t->opt.source_start)
         return KAP_OK;
+    s->from.enabled_ns = def->reloading ? def->last_enabled_ns : 0;
     const struct kap_task_copy copy = { .graph = graph, .dbrps = def->dbrps, .ndbrps = def->ndbrps };
     const enum kap_status st = t->opt.source_start(t->opt.source_ctx, &copy, def->id, def->run_ns, &s->from, &s->err);
     if (st != KAP_OK)

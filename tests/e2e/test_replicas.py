@@ -3,6 +3,8 @@
 
 usage: test_replicas.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import datetime
+import itertools
 import json
 import pathlib
 import re
@@ -27,14 +29,14 @@ START = 1700000000
 
 
 class Replicas(unittest.TestCase):
-    def begin(self, nodes='', source="stream|from().measurement('m')", config=CONFIG):
+    def begin(self, nodes='', source="stream|from().measurement('m')", config=CONFIG, changes=''):
         """The task is older than the cluster."""
         self.sink = Sink()
         self.addCleanup(self.sink.close)
         self.cluster = self.enterContext(Cluster(BUILD, ('a', 'b'), config))
         self.members = self.cluster.start().members
         script = (f"{source}.groupBy('host'){nodes}|alert().id('{{{{ index .Tags \"host\" }}}}')"
-                  f".crit(lambda: \"v\" > 0).stateChangesOnly().post('{self.sink.url}')")
+                  f".crit(lambda: \"v\" > 0).stateChangesOnly({changes}).post('{self.sink.url}')")
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
         self.cluster.join()
         self.await_tasks()
@@ -59,7 +61,8 @@ class Replicas(unittest.TestCase):
         follower.process.send_signal(signal.SIGCONT)
         self.assertEqual(sorted(self.sent(1)), [(host, 'CRITICAL') for host in hosts])
 
-    def test_a_replica_that_lags_sends_no_recovery_for_a_new_host_of_a_query(self):
+    def begin_with_queries(self):
+        """Returns the ends of the ranges that are queried, in their order."""
         ranges = {}
 
         def respond(request):  # Each range has a new host, which is critical in the next one.
@@ -73,6 +76,25 @@ class Replicas(unittest.TestCase):
         self.addCleanup(influxdb.close)
         self.begin(source="batch|query('SELECT v FROM machine.autogen.m').period(1m).every(100ms).cluster('db')",
                    config=f'[[influxdb]]\n  enabled = true\n  name = "db"\n  urls = ["{influxdb.url}"]\n  disable-subscriptions = true\n')
+        return ranges
+
+    def test_a_batch_task_that_is_reloaded_during_a_restart_makes_the_queries_that_it_missed(self):
+        ranges = self.begin_with_queries()
+        wait_for('a query', lambda: ranges)
+        kill_together(self.members)
+        self.members[0].start()
+        time.sleep(0.5)
+        self.assertEqual(self.members[0].request('PATCH', '/kapacitor/v1/tasks/t', {'reload': True})[0], 200)
+        reloaded = time.time()
+        self.members[1].start()
+
+        def ends():
+            return sorted(datetime.datetime.fromisoformat(end).timestamp() for end in list(ranges))
+        wait_for('later queries', lambda: ends()[-1] > reloaded)
+        self.assertLess(max(b - a for a, b in itertools.pairwise(ends())), 0.201)  # The reload shifts the ticks.
+
+    def test_a_replica_that_lags_sends_no_recovery_for_a_new_host_of_a_query(self):
+        ranges = self.begin_with_queries()
         for _ in range(5):  # The follower then reads the rows together with the leader's events.
             self.members[1].process.send_signal(signal.SIGSTOP)
             time.sleep(0.5)
@@ -112,6 +134,26 @@ class Replicas(unittest.TestCase):
         self.cluster.start()
         self.await_tasks()
         self.assertEqual(self.sent(2), expected)
+
+    def test_a_replica_that_lags_follows_the_end_of_an_alert_that_has_fired_again(self):
+        self.begin(changes='5s')
+        hosts = [f'h{n:02}' for n in range(20)]
+        leader, follower = self.members
+
+        def write(member, second):
+            member.write(''.join(f'm,host={host} v=1 {START + second}\n' for host in hosts), precision='s')
+        write(leader, 0)
+        self.sent(1)
+        leader.client('kapacitor', 'alerts', 'end', *(f'main:t:alert2/{host}' for host in hosts))
+        self.sent(2)
+        follower.process.send_signal(signal.SIGSTOP)  # It then reads the points together with the leader's events.
+        write(leader, 3)
+        follower.process.send_signal(signal.SIGCONT)
+        for second in 5, 8:
+            write(leader, second)
+            self.sent(second)
+        durations = [d.event['duration'] // 10**9 for d in self.sink.all() if d.event['id'] in hosts and d.event['level'] != 'OK']
+        self.assertEqual(durations, [0] * 40 + [5] * 20)
 
     def test_an_alert_that_was_ended_before_a_restart_fires_again(self):
         self.begin()

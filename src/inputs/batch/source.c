@@ -123,7 +123,7 @@ bool kap_batch_source_due(const struct kap_batch_source *s, int64_t anchor_ns, i
     if (s->align)
         *ret_ns = kap_time_truncate(after_ns, every_ns) + every_ns;
     else if (after_ns < anchor_ns)
-        *ret_ns = anchor_ns + every_ns;
+        *ret_ns = anchor_ns - (anchor_ns - after_ns - 1) / every_ns * every_ns;
     else
         *ret_ns = anchor_ns + ((after_ns - anchor_ns) / every_ns + 1) * every_ns;
     return true;

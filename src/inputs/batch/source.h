@@ -31,7 +31,7 @@ enum kap_status kap_batch_source_check_dbrps(const struct kap_batch_source *s, c
  * there are no more. */
 bool kap_batch_source_next(const struct kap_batch_source *s, int64_t after_ns, int64_t *ret_ns);
 /* Live: the first tick after a time. Without align and cron they are counted from `anchor_ns`, when the task
- * was enabled, so that they are the same instants on every member. */
+ * was enabled or reloaded, in both directions, so that they are the same instants on every member. */
 bool kap_batch_source_due(const struct kap_batch_source *s, int64_t anchor_ns, int64_t after_ns, int64_t *ret_ns);
 /* The tick to ask for now that due_ns has come: that one, or when it is longer ago than ten ticks and a minute, the first that
  * is not. *left_out: how many lie between. */

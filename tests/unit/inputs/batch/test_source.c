@@ -57,7 +57,11 @@ TEST(ticks_are_the_same_on_every_member)
     struct kap_batch_source *s = source(every_5m);
     const int64_t anchor = at("2020-01-01T00:00:07Z");
     int64_t due;
-    assert_true(kap_batch_source_due(s, anchor, at("2019-12-31T00:00:00Z"), &due));
+    assert_true(kap_batch_source_due(s, anchor, at("2019-12-31T23:50:07Z"), &due));
+    assert_int_equal(due, at("2019-12-31T23:55:07Z"));
+    assert_true(kap_batch_source_due(s, anchor, anchor - 1, &due));
+    assert_int_equal(due, anchor);
+    assert_true(kap_batch_source_due(s, anchor, anchor, &due));
     assert_int_equal(due, at("2020-01-01T00:05:07Z"));
     assert_true(kap_batch_source_due(s, anchor, at("2020-01-01T00:05:07Z"), &due));
     assert_int_equal(due, at("2020-01-01T00:10:07Z"));
