@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "stream/engine/held_input.h"
 #include "stream/engine/recovery.h"
+#include "stream/runtime/point_set.h"
 #include "tasks/checkpoint.h"
 
 #include <stdatomic.h>
@@ -61,6 +62,7 @@ enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, s
 
 struct reload {
     struct kap_hold *hold;
+    struct kap_point_set *read;
     _Atomic unsigned refs; /* of kap_tasks_reload(), and of the start, which may take longer */
 };
 
@@ -70,6 +72,7 @@ static void reload_unref(void *ctx)
     if (atomic_fetch_sub(&r->refs, 1) > 1)
         return;
     kap_hold_free(r->hold);
+    kap_point_set_unref(r->read);
     kap_free(r);
 }
 
@@ -83,6 +86,7 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
     struct kap_hold *hold = holds ? kap_engine_hold_after(t->opt.engine, def->id, def->dbrps, def->ndbrps,
                                                           RELOAD_HELD_BYTES)
                                   : NULL;
+    struct kap_point_set *read = hold ? kap_engine_take_read(t->opt.engine, def->id) : NULL;
     if (hold) /* Other members wait for this state. Their own would lack the points since they stopped the task. */
         kap_tasks_set_next_run(t, def->id, def->run_ns);
     if (hold && awaits_replicas && t->opt.changes)
@@ -93,9 +97,9 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
     if (!hold)
         return kap_tasks_run(t, def, err);
     struct reload *r = KAP_NEW(struct reload);
-    *r = (struct reload){ .hold = hold, .refs = 2 };
+    *r = (struct reload){ .hold = hold, .read = read, .refs = 2 };
     const struct kap_task_begin from = {
-        .held = { .hold = hold, .since = 1, .overlaps = overlaps },
+        .held = { .hold = hold, .since = 1, .read = read, .overlaps = overlaps },
         .release = reload_unref,
         .release_ctx = r,
     };

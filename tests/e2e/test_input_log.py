@@ -173,6 +173,15 @@ class InputLog(unittest.TestCase):
         wait_for('the last window', lambda: len(sink.all()) >= 5)
         self.assertEqual([d.event['series'][0]['values'][0][1] for d in sink.all()], [4, 6, 8, 10, 12])
 
+    def test_points_that_filled_a_task_count_once_when_they_arrive_after_a_reload(self):
+        influxdb, begin = self.influxdb(), int(time.time()) - 30
+        influxdb.buckets[influxdb.bucket('d', 'r')] = [('m', {}, {'v': 1.0}, (begin + k) * 10**9) for k in range(5)]
+        self.start('[task]\n  fill = true\n', influxdb)
+        self.define("stream|from().measurement('m')|window().period(1h).every(1s)|count('v')|httpOut('out')")
+        self.assertEqual(self.server.request('PATCH', '/kapacitor/v1/tasks/t', {'reload': True})[0], 200)
+        self.write([f'm v=1 {begin + k}' for k in range(4, 8)])
+        self.expect_count(7)
+
     def test_a_batch_task_makes_the_queries_that_it_missed(self):
         influxdb, ends = self.influxdb(), []
 

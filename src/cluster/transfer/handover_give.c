@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "net/rpc/wire.h"
+#include "stream/runtime/point_set.h"
 
 #define KEEP_TRANSFER_NS (30 * KAP_S)
 enum { TRANSFERS_MAX = 64, READ_KEYS_MAX = 1 << 17 };
@@ -151,8 +152,10 @@ static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, c
         return kap_fail(err, KAP_ETIMEOUT, "the leader has not confirmed the alerts and looped points of this member");
     KAP_TRY(check_step(h, to, err));
     const size_t state_bytes = state.n;
-    if (asked->wants_read)
-        kap_engine_take_read(h->opts.engine, id, READ_KEYS_MAX, &state);
+    struct kap_point_set *read = asked->wants_read ? kap_engine_take_read(h->opts.engine, id) : NULL;
+    if (read && kap_point_set_len(read) <= READ_KEYS_MAX)
+        kap_point_set_write(read, &state);
+    kap_point_set_unref(read);
     head.read_bytes = state.n - state_bytes;
     return transfer_begin(h, to, id, &state, head, number, err);
 }

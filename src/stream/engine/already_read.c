@@ -56,13 +56,11 @@ static void take_read(struct kap_worker *w, void *ctx)
         taking->read = kap_point_set_ref(t->read);
 }
 
-void kap_engine_take_read(struct kap_engine *e, struct kap_str id, size_t most, struct kap_buf *out)
+struct kap_point_set *kap_engine_take_read(struct kap_engine *e, struct kap_str id)
 {
     struct kap_worker *w = kap_task_worker(e, id);
     struct taking taking = { id, NULL };
     if (w && kap_clock_wall(e->clock) <= w->reads_until_ns) /* the call waits behind all input of the worker */
         kap_worker_call(w, take_read, &taking);
-    if (taking.read && kap_point_set_len(taking.read) <= most)
-        kap_point_set_write(taking.read, out);
-    kap_point_set_unref(taking.read);
+    return taking.read;
 }

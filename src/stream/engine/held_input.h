@@ -34,8 +34,8 @@ void kap_hold_free(struct kap_hold *h); /* NULL is fine */
  * part of the response to a query. */
 enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
                                 struct kap_entry_time *ret_at, int64_t *ret_position_ns, struct kap_error *err);
-/* Appends the keys of the points that the task's state has from filling and that may still arrive (stream/runtime/point_set.h).
- * Nothing is appended if there are more than `most`. */
-void kap_engine_take_read(struct kap_engine *e, struct kap_str id, size_t most, struct kap_buf *out);
+/* The points that the task's state has from filling and that may still arrive (stream/runtime/point_set.h). Whoever continues
+ * with the state has to leave them out too. The caller owns a reference; NULL: there are none. */
+struct kap_point_set *kap_engine_take_read(struct kap_engine *e, struct kap_str id);
 
 #endif
