@@ -235,11 +235,25 @@ def version_3(member):
     three.stop()
 
 
+def answer_once(mock):
+    """Makes the mock repeat its first answer to a query. Returns an event that is set when it has that answer."""
+    answers, query, answered = [], mock.query, threading.Event()
+
+    def repeat(*asked):
+        if not answers:
+            answers.append(query(*asked))
+            answered.set()
+        return answers[0]
+    mock.query = repeat
+    return answered
+
+
 def long_results(member):
     """Results in several chunks, which InfluxDB 3.0 to 3.6 do not mark: each series is one batch."""
     for version in InfluxDBMock.RELEASES:
         long = InfluxDBMock(version, buckets=['d'])
         long.buckets['d'] = [('m', {'host': host}, {'v': 1.0}, START * 10**9 + i) for host, n in (('a', 25000), ('b', 10000), ('c', 3)) for i in range(n)]
+        answered = answer_once(long)  # The mock computes for a second, which takes many on a busy machine.
         override(member, '', {'add': {'name': 'long', 'enabled': True, 'urls': [long.url], 'disable-subscriptions': True}})
         define(member, 'long', """batch
     |query('SELECT v FROM d.autogen.m')
@@ -250,6 +264,8 @@ def long_results(member):
     |count('v')
     |httpOut('last')
 """)
+        if not answered.wait(60):
+            raise Failed(f'InfluxDB {version} has not answered a query')
         counts = wait_for('all series', lambda: (lambda s: len(s) == 3 and s)(call(member, 'GET', '/tasks/long/last')[1]['series'] or []))
         expect(f'InfluxDB {version}: a series is one batch, however long', {s['tags']['host']: s['values'][0][1] for s in counts},
                {'a': 25000, 'b': 10000, 'c': 3})
