@@ -36,8 +36,8 @@ void kap_batches_free(struct kap_batches *b); /* ends what is under way; NULL is
 struct kap_batch_past { /* zeros: the task begins with the next tick */
     int64_t queried_ns; /* another member has made its queries up to this time */
     bool is_restart;    /* else it begins with the first tick after kap_batches_options.done_ns */
-    int64_t
-        enabled_ns; /* it has been enabled since then, and was reloaded at `anchor_ns`; 0: it was enabled at `anchor_ns` */
+    /* A task that was reloaded at `anchor_ns` makes up for earlier queries too, back to this time. 0: it was not reloaded. */
+    int64_t enabled_ns;
 };
 
 /* Begins to ask for a task that the engine runs. Nothing happens for a stream task. Refused: a query from a
