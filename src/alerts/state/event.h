@@ -45,7 +45,8 @@ struct kap_event {
     int64_t time_ns;
     enum kap_level level;
     uint32_t nth;
-    /* Its order in the replica that raised it. In a cluster it is the cluster's clock at that entry. 0: no node has raised it. */
+    /* Its order in the replica that raised it. In a cluster it is the cluster's clock at that entry, or the time of that query.
+     * 0: no node has raised it. */
     uint64_t sequence;
     const struct kap_sym *rule; /* of its alert node (alerts/state/rule.h); NULL: not known. Not in the binary form */
     /* See struct kap_delivery_event for these four. They are not in the binary form. */

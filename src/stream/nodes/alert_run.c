@@ -137,7 +137,7 @@ static bool is_routine(const struct kap_node *n, const struct state *s, const st
            (g->is != ALERTED || alert_stays_silent(n, s, g, p->time_ns[at]));
 }
 
-/* Sets the highest level whose condition holds, by the place of the row. Returns the number of rows that have one. */
+/* Sets the highest level whose condition holds, by the place of the row. Returns the number of rows that were evaluated. */
 static uint32_t levels_of_rows(struct kap_node *n, const struct compiled *c, struct kap_rows r, uint8_t *ret)
 {
     for (int l = KAP_LEVEL_INFO; l < LEVELS && r.n; l++) {
