@@ -269,19 +269,21 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
     if (st == KAP_OK) {
         const bool turned_on = def->enabled && !old->enabled, renamed = !kap_str_eq(old->id, def->id);
         def->modified_ns = kap_clock_wall(t->opt.clock);
-        def->reloading = rq->reload && old->enabled && !renamed;
-        const bool starts = def->enabled && (turned_on || renamed || def->reloading);
+        const bool reloads = rq->reload && old->enabled && !renamed;
+        const bool starts = def->enabled && (turned_on || renamed || reloads);
+        /* A member may see the reload only with a later change of the same run. */
+        def->reloading = reloads || (old->reloading && def->enabled && !starts);
         const bool tries_again = !starts && rq->status == KAP_STATUS_ENABLED && has_failed(t, def->id);
         if (turned_on)
             def->last_enabled_ns = def->modified_ns;
         if (starts)
             def->run_ns = def->modified_ns;
         st = put_update(t, old, def, err);
-        if (st == KAP_OK && def->enabled && (def->reloading || tries_again))
+        if (st == KAP_OK && def->enabled && (reloads || tries_again))
             st = kap_tasks_reload(t, def, true, err);
         else if (st == KAP_OK && starts)
             st = kap_tasks_run(t, def, err);
-        else if (st == KAP_OK && def->reloading)
+        else if (st == KAP_OK && reloads)
             kap_tasks_pause(t, def->id);
         else if (st == KAP_OK && old->enabled && !def->enabled)
             kap_tasks_park(t, def->id);
@@ -319,7 +321,7 @@ void kap_tasks_disable_all(struct kap_tasks *t)
         if (v[i]->enabled) {
             kap_tasks_halt(t, v[i]->id, false);
             struct kap_definition *def = kap_definition_copy(v[i]);
-            def->enabled = false;
+            def->enabled = def->reloading = false;
             if (kap_tasks_store(t, KAP_DEFINITION_TASK, def, &err) != KAP_OK)
                 kap_log(KAP_LOG_ERROR, "task_store", "failed to disable task", kap_kv_n("task", v[i]->id),
                         kap_kv_s("err", err.msg));

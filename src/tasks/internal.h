@@ -26,7 +26,7 @@ struct kap_definition {
     bool enabled;
     int64_t created_ns, modified_ns, last_enabled_ns; /* 0: never */
     int64_t run_ns;          /* when it was started or reloaded last: the run of its events on every member */
-    bool reloading;          /* disabled only to be enabled again: its state is kept */
+    bool reloading;          /* this run began with a reload, or the next one will: the state is kept */
     struct kap_str versions; /* packed: see versions.c. Of tasks only */
 };
 

@@ -116,6 +116,7 @@ class Recovery(unittest.TestCase):
             member.stop()
         owner.start()
         self.assertEqual(owner.request('PATCH', '/kapacitor/v1/tasks/t', {'script': COUNT + '|log()', 'reload': True})[0], 200)
+        self.assertEqual(owner.request('PATCH', '/kapacitor/v1/tasks/t', {'status': 'enabled'})[0], 200)  # The run stays a reload.
         other.start()
         self.await_task([owner])
         self.points(21, 21, [owner])
