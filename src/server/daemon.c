@@ -129,6 +129,7 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
                                              .alerts = d->alerts,
                                              .engine = d->engine,
                                              .log = d->input_log,
+                                             .stores_responses = d->services.api.alerts_are_stored,
                                              .definitions = d->definitions,
                                              .clock = &kap_clock_system };
     kap_daemon_begin(d, KAP_PART_ORDER);

@@ -261,6 +261,27 @@ class Recovery(unittest.TestCase):
         wait_for('the last request', lambda: 3 in posted, 30)
         self.assertEqual(posted, [1, 2, 2, 3])
 
+    def test_a_crash_of_all_loses_no_requests_and_no_looped_points(self):
+        """The alert needs the status of the request before the crash, and the task `t` counts each looped point once."""
+        (endpoint, posted, was_killed), sink = self.endpoint_that_hangs(), self.sink()
+        a, _ = self.make(COUNT)
+        script = f"""var posted = stream|from().measurement('m')|httpPost('{endpoint.url}').timeout(60s).codeField('code')
+            posted|kapacitorLoopback().database('d').retentionPolicy('r')
+            posted|window().periodCount(9).everyCount(1)|sum('code')|alert().crit(lambda: "sum" == 3 * 204).post('{sink.url}')"""
+        a.post('/tasks', {'id': 'loop', 'dbrps': [{'db': 'raw', 'rp': 'r'}], 'status': 'enabled', 'script': script})
+        wait_for('the task runs', lambda: all('loop' in m.running() for m in self.members), 30)
+        wait_one_view(self.members)
+        a.write('m v=1 1\nm v=2 2\nm v=3 3', 'raw', 'r', 's')
+        wait_for('two requests', lambda: len(posted) == 2)
+        self.expect_count(1)
+        self.write(['marker v=1 1'])  # All members have the first response when this is committed.
+        self.kill_all()
+        was_killed.set()
+        self.start_all()
+        self.expect_count(3)
+        self.assertEqual(self.levels(sink, 1), [('m:nil', 'CRITICAL')])
+        self.assertEqual(posted, [1, 2, 2, 3])
+
     def test_the_next_member_makes_up_for_a_task_that_was_far_behind(self):
         (endpoint, posted, was_killed), sink = self.endpoint_that_hangs(), self.sink()
         owner, other = self.make_with_one_replica(ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').timeout(60s)|alert()") % sink.url)

@@ -621,7 +621,7 @@ void input_start(struct node *n)
     run->applied_ns = run->state_ns = disk->last_ns;
     for (size_t i = 0; i < disk->n; i++)
         add(&run->known, disk->log[i].point);
-    kap_delivery_set_reader(n->core, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, n });
+    kap_delivery_set_reader(n->core, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, NULL, n });
     kap_delivery_load_input(n->core, disk->n ? disk->log[disk->n - 1].position_ns : 0);
     list_members(n, (disk->last_ns ? disk->last_ns : wall(n)) - UNCOMMITTED_NS);
     seek(n);

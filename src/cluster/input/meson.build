@@ -5,6 +5,7 @@ sources += files(
     'known.c',
     'merge.c',
     'order.c',
+    'responses.c',
     'streams.c',
     'writes.c',
 )

@@ -97,6 +97,8 @@ static void set_has_members(struct kap_order *o, bool has_members, int64_t posit
         kap_delivery_had_input(o->delivery, position_ns, kap_engine_count(o->opts.engine) > 0);
     } else {
         kap_engine_end_order(o->opts.engine);
+        order_store_responses_from(o, 0);
+        o->has_all_responses = false;
     }
     order_queue(o, item);
 }
@@ -186,6 +188,9 @@ static void on_entry(void *order, const struct kap_delivery_entry *e)
     struct kap_order *o = order;
     if (!o->first_ns)
         o->first_ns = e->position_ns;
+    if (!o->has_all_responses)
+        order_store_responses_from(o, e->position_ns);
+    o->has_all_responses = true;
     struct order_item *item = order_item_new(ITEM_ENTRY, e->bytes);
     item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns };
     order_queue(order, item);
@@ -195,6 +200,7 @@ static void on_step(void *order, enum kap_delivery_step step)
 {
     struct kap_order *o = order;
     const unsigned epoch = ++o->epoch;
+    o->has_all_responses = false;
     note_view(o);
     if (step == KAP_DELIVERY_LEFT)
         return;
@@ -266,6 +272,11 @@ static int64_t first_position(void *order)
     return ((const struct kap_order *)order)->first_ns;
 }
 
+static int64_t loaded_responses(void *order)
+{
+    return ((const struct kap_order *)order)->loaded_from_ns;
+}
+
 static void set_refuses(void *order, bool refuses)
 {
     ((struct kap_order *)order)->refuses = refuses;
@@ -273,9 +284,15 @@ static void set_refuses(void *order, bool refuses)
 
 struct kap_handover_feed kap_order_feed(struct kap_order *o)
 {
-    return (struct kap_handover_feed){
-        o, is_in_step, position, first_position, order_give_input, order_await_looped, order_propose_change, set_refuses
-    };
+    return (struct kap_handover_feed){ o,
+                                       is_in_step,
+                                       position,
+                                       first_position,
+                                       loaded_responses,
+                                       order_give_input,
+                                       order_await_looped,
+                                       order_propose_change,
+                                       set_refuses };
 }
 
 void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w)
@@ -304,6 +321,7 @@ enum kap_status kap_order_new(const struct kap_order_options *options, struct ka
     pthread_cond_init(&o->has_items, NULL);
     pthread_cond_init(&o->has_room, NULL);
     sem_init(&o->room, 0, 0);
+    order_load_responses(o);
     return order_watch_databases(o, err);
 }
 
@@ -313,7 +331,8 @@ enum kap_status kap_order_start(struct kap_order *o, struct kap_handover *handov
     const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
     const int64_t last_ns = o->opts.log ? kap_input_log_stats(o->opts.log).last_ns : 0;
     o->handover = handover;
-    kap_delivery_set_reader(o->delivery, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, o });
+    kap_delivery_set_reader(
+        o->delivery, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, order_store_response, o });
     kap_delivery_load_input(o->delivery, last_ns);
     set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNCOMMITTED_NS);
     o->runs = kap_thread_start(&o->thread, "cluster input", order_apply_all, o) == 0;

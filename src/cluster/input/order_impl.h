@@ -1,7 +1,7 @@
 /* What the files of cluster/input share:
  *   order      members and views, on the loop        writes     from any thread to the replicated log
  *   apply      the thread that reads the entries     merge      what that thread does after this member has joined a view
- *   forwarded  the databases behind a balancer */
+ *   forwarded  the databases behind a balancer       responses  those of external systems, on the disk */
 #ifndef KAP_CLUSTER_INPUT_ORDER_IMPL_H
 #define KAP_CLUSTER_INPUT_ORDER_IMPL_H
 
@@ -80,10 +80,12 @@ struct kap_order {
     _Atomic unsigned merged;    /* the epoch in which it has all input of its view */
     _Atomic int64_t applied_ns; /* the position of the latest entry that the engine was given */
     _Atomic int64_t first_ns;   /* see kap_handover_feed.first_position */
+    int64_t loaded_from_ns;     /* see kap_handover_feed.loaded_responses */
     _Atomic uint64_t sent, received, repeated, refused, joins, gaps;
 
     /* The loop's own. */
     uint64_t views;
+    bool has_all_responses;   /* since a position that the input log has been told */
     bool is_closed, is_alone; /* alone: it has no members, but writes from the time when it had */
 
     /* The thread's own. */
@@ -149,6 +151,11 @@ void order_end_merge(struct kap_order *o);
 void order_drop_former(struct order_merge *m);
 enum kap_status order_give_input(void *order, struct kap_str to, int64_t apart_ns, struct kap_buf *out,
                                  struct kap_error *err);
+
+/* responses.c; on the loop */
+void order_store_responses_from(struct kap_order *o, int64_t position_ns); /* 0: no more responses come */
+void order_store_response(void *order, uint64_t key, int64_t code);
+void order_load_responses(struct kap_order *o);
 
 /* forwarded.c */
 enum kap_status order_watch_databases(struct kap_order *o, struct kap_error *err);

@@ -57,6 +57,7 @@ void handover_recall(struct kap_handover *h)
     for (struct seeker *s = h->seekers; s; s = s->next) {
         s->is_restart = s->has_recovery = true;
         s->recovery = kap_recovery_ref(recovery);
+        s->outputs_known_ns = o->feed.loaded_responses(o->feed.ctx);
     }
     kap_recovery_unref(recovery);
 }

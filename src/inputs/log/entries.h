@@ -6,7 +6,7 @@
  *     file    "kapacitor log 1\n" entry... [summary]
  *     entry   CRC-32C of all that follows (4 bytes), size of the body (4), index (8), term (8), time (8), kind (1), body
  *
- * Numbers are little-endian. The index of an entry is that of the previous one + 1, and the term names the leader that
+ * Numbers are little-endian; signed ones in a body are those of base/data/binary.h. The index of an entry is that of the previous one + 1, and the term names the leader that
  * made it. The summary is an entry of kind 0 and index 0 that is not part of the log. Its body ends with its own size (4 bytes),
  * so it is found from the end of the file.
  *
@@ -29,8 +29,11 @@ enum kap_log_kind {                       /* Stored numbers. Readers skip kinds 
                     KAP_ENTRY_POINTS = 3, /* see there */
                     KAP_ENTRY_UNREAD = 4, /* the same, of a database that no task of this member was reading */
                     KAP_ENTRY_STOP = 5,   /* the checkpoints of all tasks contain the entries before it; no body */
-                    KAP_ENTRY_TICK =
-                        6, /* batch tasks have made their queries up to a time: a signed number of base/data/binary.h */
+                    KAP_ENTRY_TICK = 6,   /* batch tasks have made their queries up to a time: a signed number */
+                    KAP_ENTRY_RESPONSE =
+                        7, /* to a request of a task: its key (8 bytes), and its status, a signed number */
+                    /* A position, a signed number: see kap_input_log_has_responses_from(). It holds within its segment. */
+                    KAP_ENTRY_RESPONSES_FROM = 8,
 };
 
 struct kap_entry {

@@ -2,7 +2,6 @@
 
 #include "base/activity.h"
 #include "base/log.h"
-#include "inputs/log/reader.h"
 
 #define MARGIN_NS (30 * KAP_S)     /* for writing the checkpoints of all tasks */
 #define SEGMENTS_BYTES (96u << 20) /* more would not fit into a recovery */
@@ -116,6 +115,17 @@ void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engin
     kap_log_reader_points(reader, &q, pass_points);
     kap_log_reader_close(reader);
     kap_recovery_unref(s.names);
+}
+
+struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *log, int64_t span_ns, size_t most)
+{
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
+    struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
+    const struct kap_log_query q = { .after_ns = kap_input_log_stats(log).last_ns - span_ns,
+                                     .most_bytes = SEGMENTS_BYTES };
+    const struct kap_logged_responses all = kap_log_reader_responses(reader, &q, most);
+    kap_log_reader_close(reader);
+    return all;
 }
 
 static int64_t span_of(int64_t checkpoint_interval_ns)

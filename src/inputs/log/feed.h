@@ -4,6 +4,7 @@
 #define KAP_INPUTS_LOG_FEED_H
 
 #include "inputs/log/log.h"
+#include "inputs/log/reader.h"
 #include "stream/engine/recovery.h"
 
 /* Before any input arrives. The log is closed after the engine is freed. */
@@ -12,6 +13,9 @@ void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine);
 /* Calls fn with the points of each entry between two positions, or of the newest ones if there are many. False ends it. */
 void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engine, int64_t after_ns, int64_t until_ns,
                              bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *points), void *ctx);
+
+/* Before any input arrives: the responses of this time before the newest entry, `most` at most. */
+struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *log, int64_t span_ns, size_t most);
 
 /* The next three return NULL if there are no such points, or no log. */
 

@@ -40,6 +40,7 @@ struct kap_input_log {
     struct kap_logged_writer *writer; /* of the present segment; NULL: the next entry begins one */
     uint64_t index, bytes;            /* of the latest entry; that count for the limit of the segment */
     int64_t began_ns;                 /* the segment */
+    int64_t responses_from_ns;
     struct kap_input_log_stats stats;
     uint64_t waiting_points;
     /* Monotonic: */
@@ -64,6 +65,13 @@ static void put_entry(struct kap_input_log *log, enum kap_log_kind kind, int64_t
     log->stats.last_ns = KAP_MAX(log->stats.last_ns, time_ns);
 }
 
+static void put_number(struct kap_input_log *log, enum kap_log_kind kind, int64_t time_ns, struct kap_str before,
+                       int64_t i)
+{
+    char bytes[KAP_U64_BYTES];
+    put_entry(log, kind, time_ns, before, kap_strn(bytes, (size_t)(kap_put_i64(bytes, i) - bytes)));
+}
+
 static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
 {
     return kap_seglog_is_full(&log->files.log, log->bytes, (uint64_t)KAP_MAX(time_ns - log->began_ns, 0));
@@ -78,6 +86,8 @@ static void continue_segment(struct kap_input_log *log, int64_t time_ns)
     log->bytes = 0;
     log->began_ns = time_ns;
     put_entry(log, KAP_ENTRY_BEGIN, time_ns, KAP_STR(""), KAP_STR(""));
+    if (log->responses_from_ns)
+        put_number(log, KAP_ENTRY_RESPONSES_FROM, time_ns, KAP_STR(""), log->responses_from_ns);
 }
 
 static void put_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
@@ -168,8 +178,6 @@ void kap_input_log_note_stop(struct kap_input_log *log)
 
 void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns)
 {
-    char body[KAP_U64_BYTES];
-    const struct kap_str tick = kap_strn(body, (size_t)(kap_put_i64(body, tick_ns) - body));
     const int64_t now_ns = kap_clock_wall(log->clock);
     kap_lock(&log->lock);
     if (tick_ns > log->stats.tick_ns || log->stats.tick_ns > now_ns) { /* the clock may have been set back */
@@ -177,7 +185,27 @@ void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns)
         /* Members compare the times of their latest entries. The tick is on the cluster's clock, as positions are. */
         const int64_t time_ns = KAP_MAX(tick_ns, log->stats.last_ns);
         continue_segment(log, time_ns);
-        put_entry(log, KAP_ENTRY_TICK, time_ns, tick, KAP_STR(""));
+        put_number(log, KAP_ENTRY_TICK, time_ns, KAP_STR(""), tick_ns);
+    }
+    unlock_and_wake(log);
+}
+
+/* Both have the time of the latest entry, as members compare these times to find the one with the latest points. */
+void kap_input_log_has_responses_from(struct kap_input_log *log, int64_t position_ns)
+{
+    kap_lock(&log->lock);
+    log->responses_from_ns = position_ns;
+    if (log->writer)
+        put_number(log, KAP_ENTRY_RESPONSES_FROM, log->stats.last_ns, KAP_STR(""), position_ns);
+    unlock_and_wake(log);
+}
+
+void kap_input_log_add_response(struct kap_input_log *log, uint64_t key, int64_t code)
+{
+    kap_lock(&log->lock);
+    if (log->stats.last_ns && log->files.log.waiting.n < WAITING_BYTES) {
+        continue_segment(log, log->stats.last_ns);
+        put_number(log, KAP_ENTRY_RESPONSE, log->stats.last_ns, kap_strn((const char *)&key, sizeof key), code);
     }
     unlock_and_wake(log);
 }

@@ -40,6 +40,10 @@ void kap_input_log_leave_out(struct kap_input_log *log, size_t points); /* that 
 void kap_input_log_note_stop(struct kap_input_log *log);
 /* Records that batch tasks have made their queries up to this time. */
 void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns);
+/* The next two are short, so the control loop may call them. The first one promises that the log is given the responses to the
+ * requests for all points from this position on. 0 takes that back. */
+void kap_input_log_has_responses_from(struct kap_input_log *log, int64_t position_ns);
+void kap_input_log_add_response(struct kap_input_log *log, uint64_t key, int64_t code);
 /* Returns when readers find what was added before the call, as far as the disk takes it. */
 void kap_input_log_flush(struct kap_input_log *log);
 

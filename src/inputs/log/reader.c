@@ -162,3 +162,47 @@ void kap_log_reader_names(const struct kap_log_reader *r, const struct kap_log_q
         kap_segment_close(&file);
     }
 }
+
+/* --- responses --- */
+
+static void read_responses(struct kap_segment_reader *file, int64_t after_ns, struct kap_logged_responses *all,
+                           size_t *cap)
+{
+    for (struct kap_entry e; kap_entry_next(file, &e);) {
+        struct kap_reader in = { .in = e.body };
+        if (e.kind == KAP_ENTRY_RESPONSES_FROM)
+            all->from_ns = kap_get_i64(&in, "position");
+        if (e.kind != KAP_ENTRY_RESPONSE || e.time_ns <= after_ns)
+            continue;
+        const uint64_t key = kap_get_le64(&in, "key");
+        KAP_GROW(all->v, *cap, all->n + 1);
+        all->v[all->n++] = (struct kap_logged_response){ key, kap_get_i64(&in, "status"), e.time_ns };
+    }
+}
+
+struct kap_logged_responses kap_log_reader_responses(const struct kap_log_reader *r, const struct kap_log_query *q,
+                                                     size_t most)
+{
+    struct kap_logged_responses all = { 0 };
+    int64_t left_out_ns = q->after_ns; /* The responses that are left out are for points up to this position. */
+    size_t cap = 0;
+    const struct segment *first = r->v + first_segment(r, q);
+    for (const struct segment *s = r->v; s < r->v + r->n; s++) {
+        struct kap_segment_reader file = { 0 };
+        all.from_ns = 0;
+        if (s >= first && s->summary.last_ns > q->after_ns &&
+            kap_segment_open(&kap_log_format, r->folder, s->number, &file))
+            read_responses(&file, q->after_ns, &all, &cap);
+        else
+            left_out_ns = KAP_MAX(left_out_ns, s->summary.last_ns);
+        kap_segment_close(&file);
+        kap_progress_made();
+    }
+    if (all.n > most) {
+        left_out_ns = KAP_MAX(left_out_ns, all.v[all.n - most - 1].after_ns);
+        memmove(all.v, all.v + all.n - most, most * sizeof *all.v);
+        all.n = most;
+    }
+    all.from_ns = all.from_ns ? KAP_MAX(all.from_ns, left_out_ns + 1) : 0;
+    return all;
+}

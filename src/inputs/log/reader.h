@@ -34,4 +34,18 @@ void kap_log_reader_names(const struct kap_log_reader *r, const struct kap_log_q
                           bool (*fn)(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans,
                                      size_t nspans));
 
+struct kap_logged_responses {
+    struct kap_logged_response {
+        uint64_t key;
+        int64_t code;
+        int64_t after_ns; /* the time of the entry before it */
+    } * v;                /* the oldest first; the caller frees it */
+    size_t n;
+    int64_t
+        from_ns; /* they answer all requests that were made for points from this position on; 0: that is not known */
+};
+/* The newest responses, `most` at most. Uses only `after_ns` and `most_bytes` of the query. */
+struct kap_logged_responses kap_log_reader_responses(const struct kap_log_reader *r, const struct kap_log_query *q,
+                                                     size_t most);
+
 #endif

@@ -78,7 +78,17 @@ static const struct response *take_response(struct kap_delivery *d, struct reade
     r->code = code;
     r->size = size;
     d->calls.has_news |= d->calls.first != NULL;
+    if (size == 0 && d->input.reader.response)
+        d->input.reader.response(d->input.reader.ctx, key, code);
     return r;
+}
+
+void kap_delivery_load_response(struct kap_delivery *d, uint64_t key, int64_t code)
+{
+    delivery_enter(d);
+    struct response *r = response_of(d, key);
+    r->step = LOGGED;
+    r->code = code;
 }
 
 void calls_on_response(struct kap_delivery *d, struct reader *in)

@@ -11,6 +11,7 @@
 #include "protocol/delivery/delivery.h"
 
 #define KAP_RESPONSES_BYTES ((size_t)64 << 20) /* of the data of all responses that a member keeps */
+enum { KAP_RESPONSES_MAX = 1 << 18 };
 
 struct kap_delivery_call { /* belongs to the driver, which keeps it until kap_delivery_end_call() */
     uint64_t key;          /* equal on all replicas */
@@ -25,6 +26,9 @@ struct kap_delivery_call { /* belongs to the driver, which keeps it until kap_de
     int64_t read_at;                /* when it has asked for a part of the data; 0: it has not */
     bool is_assigned, is_answered, is_made;
 };
+
+/* After a start: a response that the reader (input.h) was given before. */
+void kap_delivery_load_response(struct kap_delivery *d, uint64_t key, int64_t code);
 
 void kap_delivery_begin_call(struct kap_delivery *d, struct kap_delivery_call *call);
 /* For a call that this member has made, and whose response has no data. It is answered once more, with the code that the log has.

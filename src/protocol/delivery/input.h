@@ -39,7 +39,8 @@ struct kap_delivery_reader {
     void (*step)(void *ctx, enum kap_delivery_step step);
     /* A write that is not committed may still be in the log, or reach it later. */
     void (*answer)(void *ctx, struct kap_delivery_write *w, bool is_committed);
-    void (*ticked)(void *ctx); /* after each kap_delivery_tick(); may be NULL */
+    void (*ticked)(void *ctx);                               /* after each kap_delivery_tick(); may be NULL */
+    void (*response)(void *ctx, uint64_t key, int64_t code); /* each one without data (calls.h); may be NULL */
     void *ctx;
 };
 

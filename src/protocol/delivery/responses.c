@@ -76,7 +76,7 @@ void responses_expire(struct responses *all, int64_t now)
 {
     while (all->oldest_data && all->oldest_data->added_at <= now - RESPONSE_DATA_NS)
         drop_oldest_data(all);
-    while (all->oldest && (all->oldest->added_at <= now - KAP_RESPONSE_NS || all->by_key.n > RESPONSES_MAX)) {
+    while (all->oldest && (all->oldest->added_at <= now - KAP_RESPONSE_NS || all->by_key.n > KAP_RESPONSES_MAX)) {
         struct response *r = all->oldest;
         all->oldest = r->newer;
         free_bytes(all, r);

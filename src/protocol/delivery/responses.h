@@ -9,7 +9,6 @@
 #include "protocol/delivery/calls.h"
 
 #define RESPONSE_DATA_NS KAP_MINUTE
-enum { RESPONSES_MAX = 1 << 18 };
 
 struct response {
     struct response *newer;

@@ -5,7 +5,7 @@
 #include "base/duration.h"
 #include "base/data/packed.h"
 #include "inputs/log/entries.h"
-#include "inputs/log/log.h"
+#include "inputs/log/feed.h"
 #include "inputs/log/own_series.h"
 #include "inputs/log/reader.h"
 #include "inputs/log/schema.h"
@@ -252,6 +252,44 @@ TEST(entries_are_numbered_across_segments_and_starts)
     kap_log_reader_close(r);
 }
 
+static void expect_responses(struct writer *w, int64_t span_ns, size_t most, uint64_t first_key, size_t n,
+                             int64_t from_ns)
+{
+    kap_input_log_flush(w->log);
+    const struct kap_logged_responses all = kap_input_log_read_responses(w->log, span_ns, most);
+    assert_int_equal(all.n, n);
+    for (size_t i = 0; i < n; i++)
+        assert_true(all.v[i].key == first_key + i && all.v[i].code == (int64_t)(200 + first_key + i));
+    assert_int_equal(all.from_ns, from_ns);
+    kap_free(all.v);
+}
+
+TEST(has_the_responses_from_a_position_on)
+{
+    struct writer w;
+    open_log(&w, 32 << 10, 0); /* A segment has 1 KiB. */
+    const int64_t first_ns = now_ns + 1;
+    kap_input_log_has_responses_from(w.log, first_ns);
+    for (uint64_t key = 0; key < 50; key++) {
+        add(&w, "m v=1 1");
+        kap_input_log_add_response(w.log, key, (int64_t)(200 + key));
+    }
+    assert_true(kap_input_log_stats(w.log).segments > 2);
+    close_log(&w);
+    open_log(&w, 32 << 10, 0);
+    assert_int_equal(kap_input_log_stats(w.log).last_ns, now_ns);
+    expect_responses(&w, KAP_S, 50, 0, 50, first_ns);
+    expect_responses(&w, KAP_S, 10, 40, 10, first_ns + 40);
+    expect_responses(&w, 5, 50, 45, 5, first_ns + 45);
+    add(&w, "m v=1 1"); /* This process has not promised the responses. */
+    expect_responses(&w, KAP_S, 50, 0, 50, 0);
+    kap_input_log_has_responses_from(w.log, now_ns + 1);
+    expect_responses(&w, KAP_S, 50, 0, 50, now_ns + 1);
+    kap_input_log_has_responses_from(w.log, 0);
+    expect_responses(&w, KAP_S, 50, 0, 50, 0);
+    close_log(&w);
+}
+
 TEST(is_read_by_measurement_and_time)
 {
     struct writer w;
@@ -489,6 +527,7 @@ int main(void)
         IN_DIR(a_series_is_stored_once_in_a_segment),
         IN_DIR(many_series_share_a_segment_with_their_later_points),
         IN_DIR(entries_are_numbered_across_segments_and_starts),
+        IN_DIR(has_the_responses_from_a_position_on),
         IN_DIR(is_read_by_measurement_and_time),
         IN_DIR(a_torn_end_is_cut_off_without_a_report),
         IN_DIR(damage_is_reported_once_and_costs_the_rest_of_the_segment),

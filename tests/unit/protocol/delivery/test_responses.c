@@ -56,7 +56,7 @@ TEST(the_number_of_responses_is_limited)
 {
     struct responses all = { 0 };
     add(&all, 0, 10, 0);
-    for (uint64_t n = 1; n <= RESPONSES_MAX; n++)
+    for (uint64_t n = 1; n <= KAP_RESPONSES_MAX; n++)
         responses_get(&all, key_of(n), 0);
     responses_expire(&all, 0);
     assert_null(responses_find(&all, key_of(0)));
