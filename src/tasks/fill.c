@@ -326,11 +326,24 @@ static enum kap_status read_group(struct kap_fills *all, struct kap_error *err)
     return kap_past_fill(&by, tasks, all->n, err);
 }
 
+/* A task that has got the points of the input log may have raised events. It would take those that its topics do not have yet as
+ * lost, and leave out the recoveries that follow them. */
+static void await_events(const struct kap_fills *all)
+{
+    const struct kap_tasks *t = all->tasks;
+    bool has_recovered = false;
+    for (size_t i = 0; i < all->n; i++)
+        has_recovered |= all->group[i]->recovered_ns != 0;
+    if (has_recovered && t->opt.store_events)
+        t->opt.store_events(t->opt.placed_ctx);
+}
+
 static void *reader_main(void *arg)
 {
     struct kap_fills *all = arg;
     struct kap_error err = { 0 };
     const enum kap_status st = read_group(all, &err);
+    await_events(all);
     kap_lock(&all->lock);
     for (size_t i = 0; i < all->n && st == KAP_OK; i++)
         all->group[i]->is_filled = all->group[i]->past.status == KAP_OK;

@@ -5,6 +5,7 @@ usage: test_fill.py DEBUG_BUILD [RELEASE_BUILD]
 
 Loopback only; everything lives below one temporary folder.
 """
+import contextlib
 import json
 import os
 import pathlib
@@ -489,6 +490,41 @@ def one_reader(t):
         expect('one member takes all states', since(), [0, len(names)])
 
 
+def unsent(t):
+    """After a crash of all, the input log has an alert that was not raised, and InfluxDB its recovery. A follower's event takes a moment
+    to reach its topic, so each member has some of the tasks."""
+    now, names, was_killed = int(time.time()), [f'unsent{k}' for k in range(4)], threading.Event()
+    hanging, sink = Sink(lambda _: was_killed.wait(60)), Sink()
+    script = f"""stream|from().measurement('hang')|httpPost('{hanging.url}').timeout(1m)
+        stream|from().measurement('unsent')|window().period(10m)|last('v').as('v')
+            |alert().id('{{{{ .TaskName }}}}').crit(lambda: "v" > 0).stateChangesOnly().post('{sink.url}')"""
+    with Cluster(sys.argv[1], ('left', 'right')) as cluster, contextlib.closing(hanging), contextlib.closing(sink):
+        members = cluster.members
+        for member in members:
+            configure(member, config(t.influx.url))
+            member.set_task_redundancy(1)
+        cluster.start().join()
+        for name in names:
+            define(members[0], name, script)
+        wait_for('the tasks run', lambda: sum(len(m.running()) for m in members) == len(names), 30)
+        t.influx.write([f'unsent v={v} {now - ago}' for v, ago in ((1, 40), (0, 30), (1, 20))])
+        members[0].write(f'unsent v=1 {now - 40}\nunsent v=0 {now - 30}', 'd', precision='s')
+        wait_for('an earlier alert has ended', lambda: len(sink.all()) == 2 * len(names), 30)
+        wait_delivered(members)
+        wait_stored(members)
+        members[0].write(f'hang v=1 {now}\nunsent v=1 {now - 20}', 'd', precision='s')
+        for member in members:
+            member.get('/input/schema')  # waits for the log
+        kill_together(members)
+        was_killed.set()
+        t.influx.write([f'unsent v=0 {now - 10}'])
+        for member in members:
+            member.start(wait=False)
+        wait_for('each alert and its recovery', lambda: len(sink.all()) >= 4 * len(names), 30)
+        expect('they are in order', [[d.event['level'] for d in sink.all() if d.event['id'] == name] for name in names],
+               [['CRITICAL', 'OK'] * 2] * len(names))
+
+
 class Unavailable:
     """Servers whose InfluxDB is down, and one whose InfluxDB does not answer: they take half a minute, beside the other tests."""
 
@@ -542,7 +578,7 @@ def main():
         member.start()
         t = Test(influx, member)
         for part in (counted, delayed, unflushed, subscribed, hourly, meanwhile, changed_meanwhile, closed, learnt, releases, changed,
-                     partly, not_filled, replicas, one_reader):
+                     partly, not_filled, replicas, one_reader, unsent):
             part(t)
         unavailable.check()
     except Failed as failure:
