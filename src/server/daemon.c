@@ -120,6 +120,11 @@ static void room_at_influxdb(void *ctx)
     kap_engine_room(ctx);
 }
 
+static void store_events(void *alerts)
+{
+    kap_alerts_await_stored(alerts);
+}
+
 static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_order_options order = { .self = d->identity.server_id,
@@ -185,7 +190,9 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                            .influxdb = d->influxdb,
                                            .clock = kap_engine_clock(d->engine),
                                            .zone = &kap_zone_local,
-                                           .once = d->services.once };
+                                           .once = d->services.once,
+                                           .store_events = store_events,
+                                           .store_ctx = d->alerts };
     kap_daemon_input_log_ticks(d->input_log, &batches);
     kap_daemon_begin(d, KAP_PART_BATCHES);
     d->batches = kap_batches_new(&batches);

@@ -41,9 +41,9 @@ struct kap_api_input_log kap_daemon_input_log_api(struct kap_input_log *log)
     return log ? (struct kap_api_input_log){ log, flush, warning } : (struct kap_api_input_log){ 0 };
 }
 
-static void note_tick(void *log, int64_t tick_ns)
+static void note_tick(void *log, int64_t tick_ns, struct kap_str unanswered)
 {
-    kap_input_log_note_tick(log, tick_ns);
+    kap_input_log_note_tick(log, tick_ns, unanswered);
 }
 
 void kap_daemon_input_log_ticks(struct kap_input_log *log, struct kap_batches_options *ret)
@@ -51,6 +51,7 @@ void kap_daemon_input_log_ticks(struct kap_input_log *log, struct kap_batches_op
     if (!log)
         return;
     ret->done_ns = kap_input_log_stats(log).tick_ns;
+    ret->unanswered = kap_input_log_unanswered(log);
     ret->done = note_tick;
     ret->done_ctx = log;
 }

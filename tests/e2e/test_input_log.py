@@ -8,6 +8,7 @@ import pathlib
 import random
 import re
 import sys
+import threading
 import time
 import unittest
 
@@ -198,6 +199,44 @@ class InputLog(unittest.TestCase):
         self.server.start()
         wait_for('further queries', lambda: len(set(ends)) >= 4)
         self.assertEqual([int(s) for s in dict.fromkeys(ends)][:4], [(int(ends[0]) + k) % 60 for k in range(4)])
+
+    def restart_in_a_query(self, halt):
+        """One task goes on while the first query of another one hangs. Each query raises an alert."""
+        influxdb, ends, has_ended = self.influxdb(), {'quick': [], 'slow': []}, threading.Event()
+        self.addCleanup(has_ended.set)
+        sink = self.sink()
+
+        def query(*asked):
+            name = 'slow' if 'slow' in str(asked) else 'quick'
+            found = re.findall(r"time < '([^']*)'", str(asked))
+            ends[name].extend(found)
+            if name == 'slow':
+                has_ended.wait(60)
+            series = [{'name': name, 'columns': ['time', 'v'], 'values': [[end, 1] for end in found]}]
+            return 200, {'results': [{'statement_id': 0, 'series': series}]}
+        influxdb.query = query
+        self.start(influxdb=influxdb)
+        for name in ends:
+            self.define(f"""batch|query('SELECT v FROM "d"."r".{name}').period(1s).every(1s).align()
+                |alert().crit(lambda: "v" > 0).post('{sink.url}')""", name)
+        wait_for('later queries', lambda: ends['slow'] and sum(end >= ends['slow'][0] for end in list(ends['quick'])) >= 3)
+        halt()
+        has_ended.set()
+        self.server.start()
+        before = max(ends['quick'])
+        for name in ends:
+            wait_for('later alerts', lambda n=name: any(d.event['id'] == f'{n}:nil' and d.event['time'] > before for d in sink.all()))
+        for name in ends:  # A delivery that was in progress may be repeated, with its key.
+            times = [at for at, _ in dict.fromkeys((d.event['time'], d.key) for d in sink.all() if d.event['id'] == f'{name}:nil')]
+            self.assertEqual(times, sorted(set(ends[name]))[:len(times)], name)
+        self.assertEqual(ends['slow'][1], ends['slow'][0])
+        self.assertEqual(ends['quick'], sorted(ends['quick']))  # The last one before the restart may be there twice.
+
+    def test_a_crash_loses_no_query_that_was_in_progress(self):
+        self.restart_in_a_query(lambda: self.server.kill())
+
+    def test_a_stop_loses_no_query_that_was_in_progress(self):
+        self.restart_in_a_query(lambda: self.server.stop())
 
 
 if __name__ == '__main__':

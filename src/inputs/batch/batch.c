@@ -4,6 +4,7 @@
 #include "base/heap.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/data/binary.h"
 #include "base/thread.h"
 #include "inputs/batch/source.h"
 #include "stream/engine/ordered.h"
@@ -17,6 +18,7 @@
 #define PAUSE_MIN_NS INT64_C(1000000000)
 #define QUERY_NS INT64_C(60000000000) /* when an answer takes longer, another replica asks as well */
 #define PAUSE_MAX_NS INT64_C(10000000000)
+#define REPORT_NS INT64_C(50000000) /* between two calls of `done`, as each may sync the disk */
 
 struct asker { /* a query node of a running task */
     struct kap_batches *owner;
@@ -44,6 +46,8 @@ struct kap_batches {
     bool stopping;
     uint64_t queries, failures;
     int64_t wall_ahead_ns; /* of the monotonic clock */
+    int64_t done_ns;       /* the latest tick that has had its answer */
+    bool has_news, is_reporting, has_ended_reports;
     bool watched;
     size_t idle, nthreads;
     pthread_t threads[KAP_BATCH_THREADS];
@@ -224,6 +228,71 @@ static enum kap_status ask(struct asker *a, int64_t tick_ns)
     return st;
 }
 
+/* --- what the next process has to ask for; under the lock --- */
+
+static void list_unanswered(const struct kap_batches *b, struct kap_buf *out)
+{
+    for (const struct asker *a = b->all; a; a = a->next) {
+        if (a->tick_ns > b->done_ns || (!a->busy && a->place == SIZE_MAX))
+            continue;
+        kap_add_str(out, kap_str(a->task));
+        kap_add_i64(out, a->tick_ns);
+    }
+}
+
+/* A query that counts as made is not repeated after a crash, so its events must be stored first. One thread reports for all. */
+static void report_done(struct kap_batches *b)
+{
+    b->has_news = true;
+    if (!b->opt.done || b->is_reporting)
+        return;
+    for (b->is_reporting = true; b->has_news && !b->has_ended_reports;) {
+        KAP_AUTO_BUF struct kap_buf unanswered = { 0 };
+        const int64_t done_ns = b->done_ns;
+        list_unanswered(b, &unanswered);
+        b->has_news = false;
+        kap_unlock(&b->lock);
+        if (b->opt.store_events)
+            b->opt.store_events(b->opt.store_ctx);
+        kap_lock(&b->lock);
+        if (!b->has_ended_reports)
+            b->opt.done(b->opt.done_ctx, done_ns, kap_buf_str(&unanswered));
+        kap_unlock(&b->lock);
+        kap_sleep(REPORT_NS);
+        kap_lock(&b->lock);
+    }
+    b->is_reporting = false;
+}
+
+static void report_at_once(struct kap_batches *b)
+{
+    KAP_AUTO_BUF struct kap_buf unanswered = { 0 };
+    list_unanswered(b, &unanswered);
+    if (b->opt.done && b->done_ns)
+        b->opt.done(b->opt.done_ctx, b->done_ns, kap_buf_str(&unanswered));
+}
+
+void kap_batches_end_reports(struct kap_batches *b)
+{
+    kap_lock(&b->lock);
+    report_at_once(b);
+    b->has_ended_reports = true;
+    kap_unlock(&b->lock);
+}
+
+/* The time up to which the previous process has made the queries of a task. Needs no lock. */
+static int64_t done_before(const struct kap_batches *b, struct kap_str id)
+{
+    int64_t done_ns = b->opt.done_ns;
+    for (struct kap_reader in = { .in = b->opt.unanswered }; in.in.n && !in.bad;) {
+        const struct kap_str task = kap_get_bytes(&in, "task");
+        const int64_t tick_ns = kap_get_i64(&in, "time");
+        if (!in.bad && tick_ns > 0 && kap_str_eq(task, id))
+            done_ns = KAP_MIN(done_ns, tick_ns - 1);
+    }
+    return done_ns;
+}
+
 /* --- the schedule --- */
 
 static void plan(struct kap_batches *b, struct asker *a, int64_t after_ns)
@@ -306,19 +375,22 @@ static void run_due(struct kap_batches *b, int64_t now_ns)
         (void)kap_engine_with_task(b->opt.engine, kap_str(a->task), report_gap, &(struct gap){ a, left_out, tick_ns },
                                    NULL);
     const enum kap_status st = ask(a, tick_ns);
-    if (b->opt.done && st != KAP_ETIMEOUT && !atomic_load(&a->stopped))
-        b->opt.done(b->opt.done_ctx, tick_ns);
     kap_lock(&b->lock);
     a->busy = false;
     b->queries++;
     b->failures += st != KAP_OK;
     now_ns = kap_clock_wall(b->opt.clock);
+    const bool is_answered = st != KAP_ETIMEOUT && !atomic_load(&a->stopped);
+    if (is_answered && (tick_ns > b->done_ns || is_set_back(b, b->done_ns - now_ns)))
+        b->done_ns = tick_ns;
     if (st == KAP_ETIMEOUT)
         plan_again(b, a, tick_ns);
     else
         plan(b, a, is_set_back(b, tick_ns - now_ns) ? now_ns : tick_ns);
     pthread_cond_signal(&b->changed);
     pthread_cond_broadcast(&b->ended);
+    if (is_answered)
+        report_done(b);
 }
 
 /* Waits until a query is due, and asks. */
@@ -363,6 +435,7 @@ struct kap_batches *kap_batches_new(const struct kap_batches_options *options)
 {
     struct kap_batches *b = KAP_NEW(struct kap_batches);
     b->opt = *options;
+    b->done_ns = options->done_ns;
     kap_mutex_init(&b->lock, "batch");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
@@ -422,7 +495,7 @@ void kap_batches_free(struct kap_batches *b)
     if (!b)
         return;
     kap_lock(&b->lock);
-    b->stopping = true;
+    b->stopping = b->has_ended_reports = true;
     for (struct asker *a = b->all; a; a = a->next)
         atomic_store(&a->stopped, true);
     pthread_cond_broadcast(&b->changed);
@@ -464,9 +537,10 @@ static enum kap_status add_asker(struct kap_batches *b, const struct kap_graph_n
 }
 
 /* The earlier queries may have followed the clock of another member, which is ahead of this one. */
-static int64_t first_time(const struct kap_batches *b, struct kap_batch_past past, int64_t anchor_ns, int64_t now_ns)
+static int64_t first_time(const struct kap_batches *b, struct kap_str id, struct kap_batch_past past, int64_t anchor_ns,
+                          int64_t now_ns)
 {
-    const int64_t done_ns = past.queried_ns ? past.queried_ns : past.is_restart ? b->opt.done_ns : 0;
+    const int64_t done_ns = past.queried_ns ? past.queried_ns : past.is_restart ? done_before(b, id) : 0;
     const int64_t after_ns = KAP_MAX(done_ns, past.enabled_ns ? past.enabled_ns : anchor_ns);
     return done_ns && after_ns <= now_ns + AHEAD_NS ? after_ns : now_ns;
 }
@@ -489,9 +563,7 @@ enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, stru
     if (!list) /* of a stream: no thread has to wake up for it */
         return st;
     const int64_t now_ns = kap_clock_wall(b->opt.clock);
-    if (b->opt.done && !b->opt.done_ns) /* the process may end before its first query */
-        b->opt.done(b->opt.done_ctx, now_ns);
-    int64_t after_ns = first_time(b, past, anchor_ns, now_ns);
+    int64_t after_ns = first_time(b, id, past, anchor_ns, now_ns);
     (void)kap_engine_with_task(b->opt.engine, id, note_first_time, &after_ns, NULL);
     kap_lock(&b->lock);
     while (list) {
@@ -505,6 +577,10 @@ enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, stru
         a->next = b->all;
         b->all = a;
         plan(b, a, after_ns);
+    }
+    if (!b->done_ns) { /* The process may end before its first query. */
+        b->done_ns = now_ns;
+        report_at_once(b);
     }
     pthread_cond_signal(&b->changed);
     kap_unlock(&b->lock);

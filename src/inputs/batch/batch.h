@@ -25,9 +25,14 @@ struct kap_batches_options {
     const struct kap_clock *clock;
     const struct kap_zone *zone; /* of cron schedules */
     struct kap_once once;        /* one replica of a task asks, and the others get its answer; all NULL: each asks */
-    int64_t done_ns;             /* the previous process has made its queries up to this tick; 0: not known */
-    void (*done)(void *ctx, int64_t tick_ns); /* after each query, for the next process; may be NULL */
+    /* The previous process has made its queries up to this tick, except for those that `unanswered` lists. 0: not known. */
+    int64_t done_ns;
+    struct kap_str unanswered; /* the ID of a task and a tick for each one, in the forms of base/data/binary.h */
+    void (*done)(void *ctx, int64_t tick_ns,
+                 struct kap_str unanswered); /* the same for the next process; may be NULL */
     void *done_ctx;
+    void (*store_events)(void *ctx); /* waits until the events so far are delivered or stored; may be NULL */
+    void *store_ctx;
 };
 
 struct kap_batches *kap_batches_new(const struct kap_batches_options *options);
@@ -45,6 +50,9 @@ struct kap_batch_past { /* zeros: the task begins with the next tick */
 enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, struct kap_graph *graph,
                                   const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns,
                                   struct kap_batch_past past, struct kap_error *err);
+/* Before all tasks are stopped: calls `done` for the last time, as a later call would not list the queries that were cut off.
+ * The caller stores the events. */
+void kap_batches_end_reports(struct kap_batches *b);
 /* Waits for its queries that are under way, which are cut off. Nothing happens for an unknown one. */
 void kap_batches_stop(struct kap_batches *b, struct kap_str id);
 

@@ -102,6 +102,13 @@ static void add_names(struct kap_log_summary *s, uint64_t at)
     s->names[s->nnames++] = at;
 }
 
+static void set_tick(struct kap_log_summary *s, struct kap_reader *in)
+{
+    s->tick_ns = kap_get_i64(in, "time");
+    kap_buf_reset(&s->unanswered);
+    kap_buf_add(&s->unanswered, in->in);
+}
+
 void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct kap_entry *e)
 {
     s->last_index = e->index;
@@ -110,7 +117,7 @@ void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct ka
     if (e->kind == KAP_ENTRY_STOP)
         s->stop_ns = e->time_ns;
     else if (e->kind == KAP_ENTRY_TICK)
-        s->tick_ns = kap_get_i64(&(struct kap_reader){ .in = e->body }, "time");
+        set_tick(s, &(struct kap_reader){ .in = e->body });
     else if (e->kind == KAP_ENTRY_NAMES)
         add_names(s, at);
     else if (kap_entry_has_points(e))
@@ -131,6 +138,7 @@ void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out)
     kap_add_u64(&body, s->nnames);
     for (size_t i = 0; i < s->nnames; i++)
         kap_add_u64(&body, s->names[i] - (i ? s->names[i - 1] : 0));
+    kap_buf_add(&body, kap_buf_str(&s->unanswered));
     kap_add_le32(&body, (uint32_t)(body.n + sizeof(uint32_t)));
     const size_t at = out->n;
     kap_entry_put_head(out, &(struct kap_entry){ .kind = KAP_ENTRY_SUMMARY, .body.n = body.n });
@@ -167,6 +175,7 @@ bool kap_log_summary_read(struct kap_segment_reader *from, struct kap_log_summar
     add_spans(ret, &in, from->bytes);
     for (size_t n = kap_get_count(&in, "names"); n > 0; n--)
         add_names(ret, at += kap_get_u64(&in, "names"));
+    kap_buf_add(&ret->unanswered, in.in);
     if (in.bad)
         kap_log_summary_done(ret);
     return !in.bad;
@@ -185,5 +194,6 @@ void kap_log_summary_done(struct kap_log_summary *s)
 {
     kap_free(s->spans);
     kap_free(s->names);
+    kap_buf_done(&s->unanswered);
     *s = (struct kap_log_summary){ 0 };
 }

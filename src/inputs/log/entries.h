@@ -23,17 +23,17 @@ enum { KAP_SEGMENT_FORM_BYTES = sizeof KAP_SEGMENT_FORM - 1, KAP_ENTRY_HEAD_BYTE
 
 extern const struct kap_segment_format kap_log_format;
 
-enum kap_log_kind {                       /* Stored numbers. Readers skip kinds that they do not know. */
-                    KAP_ENTRY_BEGIN = 1,  /* the first one of a segment; no body */
-                    KAP_ENTRY_NAMES = 2,  /* see base/data/logged.h */
-                    KAP_ENTRY_POINTS = 3, /* see there */
-                    KAP_ENTRY_UNREAD = 4, /* the same, of a database that no task of this member was reading */
-                    KAP_ENTRY_STOP = 5,   /* the checkpoints of all tasks contain the entries before it; no body */
-                    KAP_ENTRY_TICK = 6,   /* batch tasks have made their queries up to a time: a signed number */
-                    KAP_ENTRY_RESPONSE =
-                        7, /* to a request of a task: its key (8 bytes), and its status, a signed number */
-                    /* A position, a signed number: see kap_input_log_has_responses_from(). It holds within its segment. */
-                    KAP_ENTRY_RESPONSES_FROM = 8,
+/* Stored numbers. Readers skip kinds that they do not know. */
+enum kap_log_kind {
+    KAP_ENTRY_BEGIN = 1,    /* the first one of a segment; no body */
+    KAP_ENTRY_NAMES = 2,    /* see base/data/logged.h */
+    KAP_ENTRY_POINTS = 3,   /* see there */
+    KAP_ENTRY_UNREAD = 4,   /* the same, of a database that no task of this member was reading */
+    KAP_ENTRY_STOP = 5,     /* the checkpoints of all tasks contain the entries before it; no body */
+    KAP_ENTRY_TICK = 6,     /* a signed number, and the rest: see kap_input_log_note_tick() */
+    KAP_ENTRY_RESPONSE = 7, /* to a request of a task: its key (8 bytes), and its status, a signed number */
+    /* A position, a signed number: see kap_input_log_has_responses_from(). It holds within its segment. */
+    KAP_ENTRY_RESPONSES_FROM = 8,
 };
 
 struct kap_entry {
@@ -59,6 +59,7 @@ struct kap_log_summary { /* zeroed at first */
     int64_t first_ns, last_ns;     /* of its entries; 0: it has none */
     int64_t stop_ns;               /* of its last KAP_ENTRY_STOP; 0: it has none */
     int64_t tick_ns;               /* of its last KAP_ENTRY_TICK; 0: it has none */
+    struct kap_buf unanswered;     /* the rest of that entry, and of the summary's body */
     struct kap_logged_span *spans; /* by family; those without points are zeroed */
     uint64_t *names;               /* where its KAP_ENTRY_NAMES begin */
     size_t nspans, spans_cap, nnames, names_cap;

@@ -77,7 +77,10 @@ static void load_all(struct kap_log_files *f)
         f->log.v[i].newest_ns = f->summary.last_ns;
         f->last_index = KAP_MAX(f->last_index, f->summary.last_index);
         f->last_ns = KAP_MAX(f->last_ns, f->summary.last_ns);
-        f->tick_ns = f->tick_ns ? f->tick_ns : f->summary.tick_ns;
+        if (!f->tick_ns) {
+            f->tick_ns = f->summary.tick_ns;
+            kap_buf_add(&f->unanswered, kap_buf_str(&f->summary.unanswered));
+        }
     }
     kap_segment_close(&r);
 }
@@ -106,5 +109,6 @@ enum kap_status kap_log_files_open(const char *folder, uint64_t most_bytes, int6
 void kap_log_files_close(struct kap_log_files *f)
 {
     kap_seglog_done(&f->log);
+    kap_buf_done(&f->unanswered);
     kap_log_summary_done(&f->summary);
 }

@@ -10,7 +10,8 @@ struct kap_log_files {
     struct kap_seglog log;
     struct kap_log_summary summary; /* of the segment that is written or checked */
     uint64_t last_index;
-    int64_t last_ns, tick_ns; /* of the newest entry and KAP_ENTRY_TICK at the start; 0: there was none */
+    int64_t last_ns, tick_ns;  /* of the newest entry and KAP_ENTRY_TICK at the start; 0: there was none */
+    struct kap_buf unanswered; /* of that tick */
 };
 
 /* Seals what a crash has left open, without a torn end. Damage is reported (storage/damage.h), and costs the rest of its

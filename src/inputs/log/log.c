@@ -176,18 +176,22 @@ void kap_input_log_note_stop(struct kap_input_log *log)
     unlock_and_wake(log);
 }
 
-void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns)
+void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns, struct kap_str unanswered)
 {
-    const int64_t now_ns = kap_clock_wall(log->clock);
+    char body[KAP_U64_BYTES];
+    const struct kap_str tick = kap_strn(body, (size_t)(kap_put_i64(body, tick_ns) - body));
     kap_lock(&log->lock);
-    if (tick_ns > log->stats.tick_ns || log->stats.tick_ns > now_ns) { /* the clock may have been set back */
-        log->stats.tick_ns = tick_ns;
-        /* Members compare the times of their latest entries. The tick is on the cluster's clock, as positions are. */
-        const int64_t time_ns = KAP_MAX(tick_ns, log->stats.last_ns);
-        continue_segment(log, time_ns);
-        put_number(log, KAP_ENTRY_TICK, time_ns, KAP_STR(""), tick_ns);
-    }
+    log->stats.tick_ns = tick_ns;
+    /* Members compare the times of their latest entries. The tick is on the cluster's clock, as positions are. */
+    const int64_t time_ns = KAP_MAX(tick_ns, log->stats.last_ns);
+    continue_segment(log, time_ns);
+    put_entry(log, KAP_ENTRY_TICK, time_ns, tick, unanswered);
     unlock_and_wake(log);
+}
+
+struct kap_str kap_input_log_unanswered(const struct kap_input_log *log)
+{
+    return kap_buf_str(&log->files.unanswered);
 }
 
 /* Both have the time of the latest entry, as members compare these times to find the one with the latest points. */

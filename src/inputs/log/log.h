@@ -38,8 +38,10 @@ void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct 
 void kap_input_log_leave_out(struct kap_input_log *log, size_t points); /* that were not wanted */
 /* Records that the checkpoints of all tasks contain the points so far. */
 void kap_input_log_note_stop(struct kap_input_log *log);
-/* Records that batch tasks have made their queries up to this time. */
-void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns);
+/* Records that batch tasks have made their queries up to this time, except for some: see struct kap_batches_options. */
+void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns, struct kap_str unanswered);
+struct kap_str
+kap_input_log_unanswered(const struct kap_input_log *log); /* as the previous process has recorded them last */
 /* The next two are short, so the control loop may call them. The first one promises that the log is given the responses to the
  * requests for all points from this position on. 0 takes that back. */
 void kap_input_log_has_responses_from(struct kap_input_log *log, int64_t position_ns);

@@ -290,6 +290,25 @@ TEST(has_the_responses_from_a_position_on)
     close_log(&w);
 }
 
+TEST(has_the_latest_tick_with_its_unanswered_queries)
+{
+    struct writer w;
+    struct kap_segment_reader s;
+    struct kap_log_summary summary = { 0 };
+    open_log(&w, 1 << 30, 0);
+    kap_input_log_note_tick(w.log, now_ns, KAP_STR("first"));
+    kap_input_log_note_tick(w.log, now_ns, KAP_STR("last"));
+    close_log(&w);
+    open_log(&w, 1 << 30, 0);
+    assert_int_equal(kap_input_log_stats(w.log).tick_ns, now_ns);
+    assert_true(kap_str_is(kap_input_log_unanswered(w.log), "last"));
+    close_log(&w);
+    assert_true(kap_segment_open(&kap_log_format, test_dir, 1, &s) && kap_log_summary_read(&s, &summary));
+    assert_true(kap_str_is(kap_buf_str(&summary.unanswered), "last"));
+    kap_log_summary_done(&summary);
+    kap_segment_close(&s);
+}
+
 TEST(is_read_by_measurement_and_time)
 {
     struct writer w;
@@ -528,6 +547,7 @@ int main(void)
         IN_DIR(many_series_share_a_segment_with_their_later_points),
         IN_DIR(entries_are_numbered_across_segments_and_starts),
         IN_DIR(has_the_responses_from_a_position_on),
+        IN_DIR(has_the_latest_tick_with_its_unanswered_queries),
         IN_DIR(is_read_by_measurement_and_time),
         IN_DIR(a_torn_end_is_cut_off_without_a_report),
         IN_DIR(damage_is_reported_once_and_costs_the_rest_of_the_segment),
