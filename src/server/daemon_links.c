@@ -215,6 +215,12 @@ static bool changes_together(void *ctx)
     return kap_handover_is_in_step(((const struct kap_daemon *)ctx)->handover);
 }
 
+static bool are_divided(void *ctx)
+{
+    const struct kap_placement p = kap_cluster_placement(((const struct kap_daemon *)ctx)->cluster);
+    return p.redundancy > 0 && p.redundancy < p.n;
+}
+
 static void changes(void *ctx, struct kap_str id, int64_t run_ns, int64_t next_run_ns)
 {
     kap_handover_await_change(((const struct kap_daemon *)ctx)->handover, id, run_ns, next_run_ns);
@@ -225,6 +231,9 @@ static bool reloads(void *ctx, struct kap_str id, int64_t run_ns)
     const struct kap_daemon *d = ctx;
     kap_handover_changed(d->handover);
     const bool has_others = run_ns && kap_handover_await_end(d->handover, id, run_ns);
+    /* The next run would take the events that its topics do not have yet as lost, and leave out their recoveries. */
+    if (kap_handover_is_in_step(d->handover))
+        (void)kap_alerts_await_logged(d->alerts);
     kap_alerts_catch_up(d->alerts);
     return has_others;
 }
@@ -275,6 +284,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->saved = saved;
     ret->deleted = deleted;
     ret->in_step = changes_together;
+    ret->are_divided = are_divided;
     ret->changes = changes;
     ret->reloads = reloads;
     ret->placed_ctx = d;

@@ -21,11 +21,13 @@ static bool offers_state(struct kap_tasks *t, const struct kap_definition *def, 
     return def->enabled && t->opt.seeks && (t->restarts || has_offered) && kap_tasks_saved_position(t, def->id);
 }
 
-/* All replicas then change at the same entry. A template may have thousands of tasks, whose replicas take a state instead. */
-static bool changes_in_step(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
+/* The replica is reloaded, and keeps its input meanwhile. A template may have thousands of tasks, which would wait long for each other.
+ * Their replicas take the state from the member that was given the template, unless that one may not run them. */
+static bool reloads_here(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
 {
-    return def->reloading && def->type == KAP_TASK_STREAM && def->template_id.n == 0 && r->run_ns != def->run_ns &&
-           t->opt.in_step && kap_engine_executing(t->opt.engine, def->id) && t->opt.in_step(t->opt.placed_ctx);
+    return def->reloading && def->type == KAP_TASK_STREAM && r->run_ns != def->run_ns && t->opt.in_step &&
+           kap_engine_executing(t->opt.engine, def->id) && t->opt.in_step(t->opt.placed_ctx) &&
+           (def->template_id.n == 0 || t->opt.are_divided(t->opt.placed_ctx));
 }
 
 /* Brings what runs here in line with the definition. */
@@ -42,8 +44,8 @@ static void align(struct kap_tasks *t, struct kap_definition *def)
         kap_tasks_set_presence(t, def->id, false, false);
     if (wanted && def->reloading && kap_tasks_change_sought(t, def))
         return;
-    if (def->enabled && changes_in_step(t, def, &r)) { /* A task that is moving away may have its only state here. */
-        (void)kap_tasks_reload(t, def, true, NULL);
+    if (def->enabled && reloads_here(t, def, &r)) { /* A task that is moving away may have its only state here. */
+        (void)kap_tasks_reload(t, def, def->template_id.n == 0, NULL);
         return;
     }
     if (running != 0 && def->reloading && (!def->enabled || (wanted && running != def->run_ns)))

@@ -64,6 +64,7 @@ struct kap_tasks_options {
     void (*deleted)(void *ctx, struct kap_str id, int64_t run_ns);
     /* This member has all input of its cluster, so its replica is as good as any other. May be NULL. */
     bool (*in_step)(void *ctx);
+    bool (*are_divided)(void *ctx); /* A task runs only on some of the members. Needed with `in_step`. */
     /* A task is about to be stopped and started with `next_run_ns`. Returns at the entry at which all its replicas do so. No
      * input arrives until reloads() is called. May be NULL. */
     void (*changes)(void *ctx, struct kap_str id, int64_t run_ns, int64_t next_run_ns);

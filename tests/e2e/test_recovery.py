@@ -577,6 +577,23 @@ class Recovery(unittest.TestCase):
         self.points(6, 6, [other])
         self.expect_count(6, [other])
 
+    def test_a_change_of_a_template_loses_no_point_and_no_recovery_on_any_member(self):
+        sink, names = self.sink(), [f'of{k}' for k in range(4)]  # Each member has some of them.
+        script = ALERT.replace('index .Tags "host"', '.TaskName') % sink.url
+        a, b = self.make_with_one_replica(COUNT)
+        a.post('/templates', {'id': 'rule', 'script': script})
+        for name in names:
+            a.post('/tasks', {'id': name, 'template-id': 'rule', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled'})
+        wait_for('the tasks run', lambda: len(a.running()) + len(b.running()) == 1 + len(names), 30)
+        wait_one_view(self.members)
+        for k, member in enumerate((a, a, b, b)):
+            member.write(f'm,host=a v=1 {2 * k + 1}', 'd', 'r', 's')
+            self.assertEqual(member.request('PATCH', '/kapacitor/v1/templates/rule', {'script': f'// {k}\n{script}'})[0], 200)
+            member.write(f'm,host=a v=0 {2 * k + 2}', 'd', 'r', 's')
+            levels = self.levels(sink, 2 * (k + 1) * len(names))
+        for name in names:
+            self.assertEqual([level for task, level in levels if task == name], ['CRITICAL', 'OK'] * 4)
+
     def test_a_standby_that_returns_gets_a_checkpoint(self):
         owner, other = self.make_with_one_replica(COUNT, NO_LOG + '[task]\nsnapshot-interval = "1h"\n')
         other.kill()
