@@ -145,8 +145,9 @@ KAP_WITH_AVX2 uint64_t kap_digits_value(__m128i text, unsigned whole, size_t n)
     return (both & UINT32_MAX) * 100000000 + (both >> 32);
 }
 
-/* Most numbers: up to fifteen characters, no sign, that end at `end`. Sixteen can be read. Returns FLOAT or INT; MISSING: another form. */
-KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, union kap_cell *ret)
+/* Most numbers: up to fifteen characters, no sign, that end at `end`. Sixteen can be read. Without `wanted` the
+ * number is only checked. Returns FLOAT or INT; MISSING: another form. */
+KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, bool wanted, union kap_cell *ret)
 {
     const size_t n = (size_t)(end - p);
     const __m128i text = _mm_sub_epi8(_mm_loadu_si128((const __m128i *)(const void *)p), _mm_set1_epi8('0'));
@@ -159,9 +160,9 @@ KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, u
     const bool is_float = (other == 0) | (p[whole] == '.');
     if (!is_float && (p[whole] != 'i' || whole != ndigits))
         return KAP_MISSING;
-    if (is_float)
+    if (wanted && is_float)
         ret->f = (double)(int64_t)kap_digits_value(text, whole, ndigits) / kap_exact_power[ndigits - whole];
-    else
+    else if (wanted)
         ret->i = (int64_t)kap_digits_value(text, whole, ndigits);
     return is_float ? KAP_FLOAT : KAP_INT;
 }

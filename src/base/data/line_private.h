@@ -27,6 +27,7 @@ struct kap_line_form {
     const struct kap_line_shape *shapes[KAP_LINE_FIELDS]; /* of the first 1, 2, .. fields */
     uint64_t made;                                        /* bit set: that shape is there, and right */
     uint64_t batch;                                       /* that they belong to */
+    uint64_t mixed_batch; /* the latest in which a line that no task reads had other values than plain numbers */
 };
 
 /* The bad lines of a body. */

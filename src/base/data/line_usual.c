@@ -262,8 +262,7 @@ IN_EACH uint32_t fields(struct kap_line_parser *lp, const char **line, const cha
 }
 
 #ifdef KAP_LINE_VECTORS
-__attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
-wanted_fields(struct kap_line_parser *lp, const char **line, const char *body_end, union kap_cell *ret)
+KAP_WITH_AVX2 uint32_t fields_between(struct kap_line_parser *lp, const char **line, bool wanted, union kap_cell *ret)
 {
     const struct kap_line_guess *g = lp->form->keys;
     const char *p = *line, *from = p;
@@ -275,8 +274,8 @@ wanted_fields(struct kap_line_parser *lp, const char **line, const char *body_en
         if (ends == 0)
             ends = kap_line_find_ends(from = p);
         const char *stop = from + _tzcnt_u64(ends);
-        const enum kap_type type = kap_line_number_to(p, stop, &ret[n]);
-        if (type == KAP_MISSING || type != g->type) {
+        const enum kap_type type = kap_line_number_to(p, stop, wanted, &ret[n]);
+        if (type == KAP_MISSING || (wanted && type != g->type)) {
             const char *end = other_value(lp, n, p, &ret[n]);
             if (!end)
                 return 0;
@@ -294,14 +293,14 @@ wanted_fields(struct kap_line_parser *lp, const char **line, const char *body_en
     return 0;
 }
 
-static __attribute__((noinline)) uint32_t any_fields(struct kap_line_parser *lp, const char **line, union kap_cell *ret)
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
+wanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
 {
-    return fields(lp, line, NULL, ret);
+    return fields_between(lp, line, true, ret);
 }
 
-/* Fields that nobody reads are only checked. That is done for all numbers in 64 characters at once. */
-__attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
-unwanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
+/* Checks all values in 64 characters at once. Returns 0 if one of them is not a number without sign and exponent. */
+KAP_WITH_AVX2 uint32_t plain_numbers(struct kap_line_parser *lp, const char **line)
 {
     const struct kap_line_guess *const first = lp->form->keys, *g = first;
     const char *from = *line;
@@ -330,10 +329,21 @@ unwanted_fields(struct kap_line_parser *lp, const char **line, const char *end, 
         *line = from + stop;
         return (uint32_t)(g - first) + 1;
     }
-    const char *p = *line; /* A copy, so that the line's position can stay in a register. */
-    const uint32_t n = any_fields(lp, &p, ret);
-    *line = p;
-    return n;
+    return 0;
+}
+
+/* Fields that no task reads are only checked. A measurement with other values than plain numbers is likely to have them
+ * again, so the rest of its lines in the batch are checked value by value, and not twice. */
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
+unwanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
+{
+    if (lp->form->mixed_batch != lp->nbatches) {
+        const uint32_t n = plain_numbers(lp, line);
+        if (n)
+            return n;
+        lp->form->mixed_batch = lp->nbatches;
+    }
+    return fields_between(lp, line, false, ret);
 }
 #endif
 

@@ -257,7 +257,7 @@ static void assert_unwanted(struct kap_str body)
 }
 
 /* Lines of numbers of all lengths, which end anywhere in the 64 characters that are checked at once. Most have one changed
- * character. */
+ * character. Some follow a negative number, after which the values are checked one by one. */
 static void test_unwanted_numbers(void **state)
 {
     static const char others[] = "..ii-+e, =u/:\"";
@@ -265,7 +265,7 @@ static void test_unwanted_numbers(void **state)
     kap_random_seed(&r, 1);
     for (int i = 0; i < 20000; i++) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
-        kap_buf_adds(&b, "m v=1\nm");
+        kap_buf_adds(&b, i % 5 ? "m v=1\nm" : "m v=1\nm v=-1\nm");
         for (uint64_t k = 0, fields = 1 + kap_random_below(&r, 12); k < fields; k++) {
             const uint64_t digits = 1 + kap_random_below(&r, i % 2 ? 4 : 20), point = kap_random_below(&r, 2 * digits);
             kap_buf_addf(&b, "%c%.*s%" PRIu64 "=", k ? ',' : ' ', i % 17, "usage.i0_guest_nice", k);
