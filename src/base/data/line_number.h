@@ -129,13 +129,18 @@ static inline __attribute__((always_inline)) const char *kap_line_short_number(c
 #ifdef KAP_LINE_VECTORS
 #define KAP_WITH_AVX2 __attribute__((target("avx2,bmi,bmi2,prfchw"), always_inline)) static inline
 
+KAP_WITH_AVX2 __m128i kap_load_sixteen(const void *p)
+{
+    return _mm_loadu_si128(p);
+}
+
 /* The number of `n` digits, and perhaps a point behind the first `whole`, in characters that are less '0'. */
 KAP_WITH_AVX2 uint64_t kap_digits_value(__m128i text, unsigned whole, size_t n)
 {
     /* Which character goes where, so that the last digit is the last of sixteen; -1 puts a zero. */
     static const signed char order[32] = { -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
                                            0,  1,  2,  3,  4,  5,  6,  7,  8,  9,  10, 11, 12, 13, 14, 15 };
-    __m128i from = _mm_loadu_si128((const __m128i *)(const void *)(order + n));
+    __m128i from = kap_load_sixteen(order + n);
     from = _mm_sub_epi8(from, _mm_cmpgt_epi8(from, _mm_set1_epi8((char)(whole - 1)))); /* past the point */
     const __m128i digits = _mm_shuffle_epi8(text, from);
     const __m128i twos = _mm_maddubs_epi16(digits, _mm_set1_epi16(1 << 8 | 10));
@@ -150,8 +155,8 @@ KAP_WITH_AVX2 uint64_t kap_digits_value(__m128i text, unsigned whole, size_t n)
 KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, bool wanted, union kap_cell *ret)
 {
     const size_t n = (size_t)(end - p);
-    const __m128i text = _mm_sub_epi8(_mm_loadu_si128((const __m128i *)(const void *)p), _mm_set1_epi8('0'));
-    const __m128i is_other = _mm_cmpeq_epi8(_mm_max_epu8(text, _mm_set1_epi8(10)), text);
+    const __m128i text = _mm_sub_epi8(kap_load_sixteen(p), _mm_set1_epi8('0'));
+    const __m128i is_other = _mm_adds_epu8(text, _mm_set1_epi8(128 - 10)); /* in the highest bit */
     const unsigned other = _bzhi_u32((unsigned)_mm_movemask_epi8(is_other), (unsigned)n);
     const size_t ndigits = n - (other != 0);
     if (n > 15 || ndigits == 0 || (other & (other - 1)) != 0)

@@ -7,6 +7,9 @@
 
 #include <stdatomic.h>
 #include <string.h>
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 enum { KAP_LINE_FORMS = 32 }; /* measurements whose lines are remembered */
 #define KAP_LINE_TIME_MAX (INT64_MAX - 1)
@@ -106,12 +109,27 @@ static inline void kap_line_remember(struct kap_line_parser *lp, struct kap_seri
     kap_line_go_on(lp, s);
 }
 
+#ifdef __SSE2__
+static inline __m128i kap_line_same_sixteen(const void *a, const void *b)
+{
+    return _mm_cmpeq_epi8(_mm_loadu_si128(a), _mm_loadu_si128(b));
+}
+#endif
+
 /* Whether the text at p, of which as much can be read, is `s`. */
 static inline __attribute__((always_inline)) bool kap_line_is(struct kap_str s, const char *p)
 {
     uint64_t x, y;
     uint32_t u, v;
     size_t i = 0;
+#ifdef __SSE2__
+    if (s.n >= 16) {
+        __m128i same = kap_line_same_sixteen(s.p, p) & kap_line_same_sixteen(s.p + s.n - 16, p + s.n - 16);
+        for (i = 16; i + 16 < s.n; i += 16)
+            same &= kap_line_same_sixteen(s.p + i, p + i);
+        return _mm_movemask_epi8(same) == 0xffff;
+    }
+#endif
     if (s.n >= 8) {
         for (; i + 8 < s.n; i += 8) {
             memcpy(&x, s.p + i, 8);

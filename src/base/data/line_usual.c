@@ -130,6 +130,14 @@ IN_EACH bool is_guess(const struct kap_line_guess *g, const char *p, const char 
            (((kap_load_eight(p) & g->mask[0]) ^ g->text[0]) | ((kap_load_eight(p + 8) & g->mask[1]) ^ g->text[1])) == 0;
 }
 
+#ifdef KAP_LINE_VECTORS
+KAP_WITH_AVX2 bool is_guess_with_avx2(const struct kap_line_guess *g, const char *p)
+{
+    const __m128i differs = (kap_load_sixteen(p) & kap_load_sixteen(g->mask)) ^ kap_load_sixteen(g->text);
+    return _mm_testz_si128(differs, differs);
+}
+#endif
+
 /* A long one, or at the end of the text, or not the same as last time. */
 static __attribute__((noinline)) bool other_key(struct kap_line_parser *lp, uint32_t number, const char *p)
 {
@@ -268,7 +276,7 @@ KAP_WITH_AVX2 uint32_t fields_between(struct kap_line_parser *lp, const char **l
     const char *p = *line, *from = p;
     uint64_t ends = kap_line_find_ends(from);
     for (uint32_t n = 0; n < KAP_LINE_FIELDS; p++, g++) {
-        if (!is_guess(g, p, NULL) && !other_key(lp, n, p))
+        if (!is_guess_with_avx2(g, p) && !other_key(lp, n, p))
             return 0;
         p += g->n;
         if (ends == 0)
@@ -306,7 +314,7 @@ KAP_WITH_AVX2 uint32_t plain_numbers(struct kap_line_parser *lp, const char **li
     const char *from = *line;
     uint64_t all = kap_line_find_ends(from), ends = all, starts = 0;
     for (size_t at = 0; g < first + KAP_LINE_FIELDS; g++) {
-        if (!is_guess(g, from + at, NULL) && !other_key(lp, (uint32_t)(g - first), from + at))
+        if (!is_guess_with_avx2(g, from + at) && !other_key(lp, (uint32_t)(g - first), from + at))
             break;
         at += g->n;
         if (ends == 0) {

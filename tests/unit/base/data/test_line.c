@@ -433,6 +433,27 @@ static void test_many_series(void **state)
     kap_line_batch_done(&b);
 }
 
+/* The parser expects the series that followed the previous one last time. One other character must show that it is wrong. */
+static void test_similar_series(void **state)
+{
+    struct kap_line_batch b = { 0 };
+    const struct kap_line_options opts = { .unit_ns = 1 };
+    for (size_t n = 1; n <= 70; n++)
+        for (size_t at = 0; at < n; at++) {
+            char key[71] = { 0 };
+            KAP_AUTO_BUF struct kap_buf body = { 0 };
+            memset(key, 'a', n);
+            kap_buf_addf(&body, "m v=1\n%s v=1\n", key);
+            key[at] = 'b';
+            kap_buf_addf(&body, "m v=1\n%s v=1\n", key);
+            for (int round = 0; round < 2; round++) {
+                assert_int_equal(kap_line_parse(parser, cache, &source, kap_buf_str(&body), &opts, &b, NULL), KAP_OK);
+                assert_memory_equal(b.points[3].series->key, key, n);
+            }
+        }
+    kap_line_batch_done(&b);
+}
+
 /* A series that was not used since the last check is removed, used ones stay, and batches that hold a removed
  * series may continue to use it. */
 static void test_unused_series_leave(void **state)
@@ -570,6 +591,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_pieces, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_write_and_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_many_series, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_similar_series, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unused_series_leave, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
