@@ -30,14 +30,23 @@ struct kap_logged_writer {
 };
 
 struct run { /* neighbouring points with one family and shape */
+    const struct kap_family *of_family;
+    const struct kap_line_shape *of_shape;
     uint64_t family_hash;
     uint32_t family, shape;
+    size_t span;
     bool has_strings;
     bool only_numbers; /* and their values are in cells */
     uint64_t floats;   /* then: a bit for each field that is a float */
 };
 
-enum { USUAL_AT_A_TIME = 256, FETCH_AHEAD = 16, FETCH_FROM_SERIES = 8192 };
+enum { USUAL_AT_A_TIME = 256, FETCH_AHEAD = 16, FETCH_FROM_SERIES = 8192, KNOWN_RUNS = 16 };
+
+/* Agents write their measurements in turn, so most runs are like an earlier one of the block. */
+struct known_runs {
+    struct run v[KNOWN_RUNS];
+    size_t n;
+};
 
 /* --- the dictionary --- */
 
@@ -191,7 +200,7 @@ static inline char *put_values(char *to, const struct kap_line_batch *b, const s
     return to;
 }
 
-static struct kap_logged_span *span_of(struct kap_logged_writer *w, uint32_t family)
+static size_t span_of(struct kap_logged_writer *w, uint32_t family)
 {
     struct family *f = &w->of_family[family];
     if (f->block != w->nblocks) {
@@ -199,7 +208,31 @@ static struct kap_logged_span *span_of(struct kap_logged_writer *w, uint32_t fam
         *f = (struct family){ w->nblocks, w->nspans++ };
         w->spans[f->span] = (struct kap_logged_span){ family, 0, INT64_MAX, INT64_MIN };
     }
-    return &w->spans[f->span];
+    return f->span;
+}
+
+static inline bool is_in_run(const struct kap_line_point *p, const struct run *run)
+{
+    return p->shape == run->of_shape && p->series->family == run->of_family;
+}
+
+static __attribute__((noinline)) void name_run(struct kap_logged_writer *w, const struct kap_line_point *p,
+                                               struct run *ret)
+{
+    *ret = (struct run){ .of_family = p->series->family, .of_shape = p->shape };
+    name_family(w, ret->of_family, ret);
+    name_shape(w, p->shape, ret);
+    ret->span = span_of(w, ret->family);
+}
+
+static const struct run *run_of(struct kap_logged_writer *w, struct known_runs *known, const struct kap_line_point *p)
+{
+    for (const struct run *run = known->v; run < known->v + known->n; run++)
+        if (is_in_run(p, run))
+            return run;
+    known->n %= KNOWN_RUNS;
+    name_run(w, p, &known->v[known->n]);
+    return &known->v[known->n++];
 }
 
 /* `before`: a guess of its distance from its tags. */
@@ -209,15 +242,15 @@ static inline void fetch_series(const struct kap_series *s, uint32_t before)
     __builtin_prefetch((const void *)((uintptr_t)s - before + offsetof(struct kap_tags, hash)));
 }
 
-/* The usual points after the i-th: each is of the series after the previous one's, with the same time and shape.
+/* The usual points from the i-th on: each is of the series after the previous one's, with the same time and shape.
  * Returns their number. */
 static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_writer *w, const struct kap_line_batch *b,
                                                          size_t i, const struct run *run)
 {
-    const struct kap_line_point *const first = b->points + i + 1, *p = first; /* copies, to be kept in registers */
-    const struct kap_line_shape *shape = first[-1].shape;
-    const struct kap_family *family = first[-1].series->family;
-    const size_t most = KAP_MIN(KAP_MIN(b->n - i - 1, w->series.n - w->next_series), (size_t)USUAL_AT_A_TIME);
+    const struct kap_line_point *const first = b->points + i, *p = first; /* copies, to be kept in registers */
+    const struct kap_line_shape *shape = run->of_shape;
+    const struct kap_family *family = run->of_family;
+    const size_t most = KAP_MIN(KAP_MIN(b->n - i, w->series.n - w->next_series), (size_t)USUAL_AT_A_TIME);
     const uint64_t *hashes = w->series.hashes + w->next_series, family_hash = run->family_hash, floats = run->floats;
     const union kap_cell *cells = b->cells;
     const int64_t time_ns = w->time_ns;
@@ -225,8 +258,6 @@ static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_write
     const struct kap_line_point *const last_to_fetch = w->series.n < FETCH_FROM_SERIES
                                                            ? b->points
                                                            : b->points + b->n - KAP_MIN(b->n, (size_t)FETCH_AHEAD);
-    if (most == 0 || p->shape != shape || p->time_ns != time_ns)
-        return 0;
     char *to = kap_buf_reserve(&w->points, most * (1 + (size_t)nfields * KAP_U64_BYTES));
     for (; p < first + most && p->shape == shape && p->time_ns == time_ns && p->series->family == family &&
            *hashes == family_hash + kap_series_tags(p->series)->hash;
@@ -243,43 +274,50 @@ static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_write
     return (size_t)(p - first);
 }
 
-/* Writes the points from the i-th on that have its family and shape. Returns the index after them. */
-static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i)
+/* Returns the head of the i-th point, without its flags. */
+static inline uint64_t series_head(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
+                                   const struct run *run)
 {
-    const struct kap_line_shape *shape = b->points[i].shape;
-    const struct kap_family *family = b->points[i].series->family;
-    const size_t first = i, room = ((size_t)shape->n + 3) * KAP_U64_BYTES;
-    struct run run = { 0 };
-    name_family(w, family, &run);
-    name_shape(w, shape, &run);
-    struct kap_logged_span *span = span_of(w, run.family);
-    for (; i < b->n && b->points[i].shape == shape && b->points[i].series->family == family; i++) {
-        const struct kap_line_point *p = &b->points[i];
-        const uint64_t hash = run.family_hash + kap_series_tags(p->series)->hash;
-        uint64_t head = 0;
-        if (w->next_series < w->series.n && w->series.hashes[w->next_series] == hash) {
-            w->next_series++;
-        } else {
-            if (i + FETCH_AHEAD < b->n)
-                fetch_slot(&w->series, run.family_hash + kap_series_tags(p[FETCH_AHEAD].series)->hash);
-            head = name_series(w, p->series, hash, run.family);
-        }
-        head |= (i == first ? KAP_LOGGED_SHAPE : 0) | (p->time_ns != w->time_ns ? KAP_LOGGED_TIME : 0);
-        char *to = kap_put_u64(kap_buf_reserve(&w->points, room + (run.has_strings ? kap_line_string_bytes(b, p) : 0)),
-                               head);
-        if (head & KAP_LOGGED_SHAPE)
-            to = kap_put_u64(to, run.shape);
-        if (head & KAP_LOGGED_TIME)
-            to = kap_put_i64(to, (int64_t)((uint64_t)p->time_ns - (uint64_t)w->time_ns));
-        if (head & (KAP_LOGGED_SHAPE | KAP_LOGGED_TIME)) {
-            w->time_ns = p->time_ns;
-            span->oldest_ns = KAP_MIN(span->oldest_ns, p->time_ns);
-            span->newest_ns = KAP_MAX(span->newest_ns, p->time_ns);
-        }
-        w->points.n = (size_t)(put_values(to, b, p) - w->points.p);
-        i += run.only_numbers ? put_usual_points(w, b, i, &run) : 0;
+    const struct kap_line_point *p = &b->points[i];
+    const uint64_t hash = run->family_hash + kap_series_tags(p->series)->hash;
+    if (w->next_series < w->series.n && w->series.hashes[w->next_series] == hash) {
+        w->next_series++;
+        return 0;
     }
-    span->points += i - first;
+    if (i + FETCH_AHEAD < b->n)
+        fetch_slot(&w->series, run->family_hash + kap_series_tags(p[FETCH_AHEAD].series)->hash);
+    return name_series(w, p->series, hash, run->family);
+}
+
+static inline void put_point(struct kap_logged_writer *w, const struct kap_line_batch *b,
+                             const struct kap_line_point *p, const struct run *run, uint64_t head)
+{
+    const size_t room = ((size_t)p->shape->n + 3) * KAP_U64_BYTES +
+                        (run->has_strings ? kap_line_string_bytes(b, p) : 0);
+    const uint64_t later_ns = (uint64_t)p->time_ns - (uint64_t)w->time_ns;
+    struct kap_logged_span *span = &w->spans[run->span];
+    span->oldest_ns = KAP_MIN(span->oldest_ns, p->time_ns);
+    span->newest_ns = KAP_MAX(span->newest_ns, p->time_ns);
+    w->time_ns = p->time_ns;
+    char *to = kap_put_u64(kap_buf_reserve(&w->points, room), head | (later_ns ? KAP_LOGGED_TIME : 0));
+    if (head & KAP_LOGGED_SHAPE)
+        to = kap_put_u64(to, run->shape);
+    if (later_ns)
+        to = kap_put_i64(to, (int64_t)later_ns);
+    w->points.n = (size_t)(put_values(to, b, p) - w->points.p);
+}
+
+/* Writes the points from the i-th on that belong to the run. Returns the index after them. */
+static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i, const struct run *run)
+{
+    const size_t first = i;
+    do {
+        const struct kap_line_point *p = &b->points[i];
+        put_point(w, b, p, run, series_head(w, b, i, run) | (i == first ? KAP_LOGGED_SHAPE : 0));
+        if (++i < b->n && p[1].shape == p->shape && p[1].time_ns == p->time_ns && run->only_numbers)
+            i += put_usual_points(w, b, i, run);
+    } while (i < b->n && is_in_run(&b->points[i], run));
+    w->spans[run->span].points += i - first;
     return i;
 }
 
@@ -299,8 +337,10 @@ struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const str
     w->nblocks++;
     w->nspans = w->next_series = 0;
     w->time_ns = 0;
+    struct known_runs known; /* It is not zeroed, as a block may have only one point. */
+    known.n = 0;
     for (size_t i = 0; i < b->n;)
-        i = put_run(w, b, i);
+        i = put_run(w, b, i, run_of(w, &known, &b->points[i]));
     kap_add_u64(&w->span_bytes, w->nspans);
     for (size_t i = 0; i < w->nspans; i++)
         kap_logged_put_span(&w->span_bytes, &w->spans[i]);

@@ -170,6 +170,20 @@ TEST(repeated_series_come_back)
     close_log(&w);
 }
 
+/* The writer remembers some measurements of a block, and here are more. */
+TEST(measurements_in_turn_come_back)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 }, all = { 0 };
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    for (int i = 0; i < 600; i++)
+        kap_buf_addf(&lines, "m%d,h=%d v=%d%s %d\n", i % (i < 300 ? 3 : 40), i % 7, i, i % 11 ? "" : "i", i % 5);
+    add(&w, lines.p);
+    write_lines(&w.batch, &all);
+    has(all.p);
+    close_log(&w);
+}
+
 /* The checksum keeps damage from the decoder, but a file may have been made by anybody. */
 static void check_changed_blocks(struct kap_random *r)
 {
@@ -542,6 +556,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         IN_DIR(random_points_come_back_in_their_order),
         IN_DIR(repeated_series_come_back),
+        IN_DIR(measurements_in_turn_come_back),
         IN_DIR(changed_blocks_are_refused_or_read_within_their_bounds),
         IN_DIR(a_series_is_stored_once_in_a_segment),
         IN_DIR(many_series_share_a_segment_with_their_later_points),
