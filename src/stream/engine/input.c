@@ -15,6 +15,8 @@ enum { POOLED_INPUTS = 16, POOLED_QUIET = 1 };
 
 #define POOLED_BYTES (8u << 20)
 
+enum { TALLIED_FAMILIES = 16 };
+
 /* ---- ingress_dbs ---- */
 
 struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool bounded)
@@ -134,17 +136,49 @@ double kap_ingress_per_minute(const struct kap_ingress *in, int64_t now_ns)
     return minutes == 1 ? before * now : 0;
 }
 
+/* The points of a batch by measurement. Agents write their measurements in turn, and the shared counters would then be
+ * changed atomically for each point. */
+struct tally {
+    struct {
+        const struct kap_family *family;
+        size_t points;
+    } v[TALLIED_FAMILIES];
+    size_t n;
+    int64_t second;
+};
+
+static void tally_flush(struct tally *t)
+{
+    for (size_t k = 0; k < t->n; k++)
+        ingress_add((struct kap_ingress *)t->v[k].family->user, (int64_t)t->v[k].points, t->second);
+    t->n = 0;
+}
+
+static void tally_add(struct tally *t, const struct kap_family *f, size_t points)
+{
+    for (size_t k = 0; k < t->n; k++)
+        if (t->v[k].family == f) {
+            t->v[k].points += points;
+            return;
+        }
+    if (t->n == TALLIED_FAMILIES)
+        tally_flush(t);
+    t->v[t->n].family = f;
+    t->v[t->n++].points = points;
+}
+
 static void count(struct kap_engine *e, const struct kap_line_batch *b, int64_t now_ns)
 {
-    const int64_t second = now_ns / INT64_C(1000000000);
+    struct tally tally = { .second = now_ns / INT64_C(1000000000) };
     for (size_t i = 0; i < b->n;) {
         const struct kap_line_shape *shape = b->points[i].shape;
         const struct kap_family *f = b->points[i].series->family;
         const size_t start = i;
         while (i < b->n && ((shape->family && b->points[i].shape == shape) || b->points[i].series->family == f))
             i++;
-        ingress_add((struct kap_ingress *)f->user, (int64_t)(i - start), second);
+        tally_add(&tally, f, i - start);
     }
+    tally_flush(&tally);
     atomic_fetch_add(&e->points, (int64_t)b->n);
 }
 

@@ -330,6 +330,21 @@ TEST(test_errors_and_counters)
     kap_engine_free(e);
 }
 
+TEST(measurements_that_come_in_turn_are_counted)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 }, want = { 0 }, text = { 0 };
+    struct kap_engine *e = make(1, (struct kap_engine_limits){ 0 });
+    for (int i = 0; i < 120; i++)
+        kap_buf_addf(&lines, "m%02d v=1\nz v=1\n", i % 40);
+    for (int i = 0; i < 40; i++)
+        kap_buf_addf(&want, "db.rp.m%02d=3 ", i);
+    kap_buf_adds(&want, "db.rp.z=120 ");
+    put(e, "rp", lines.p);
+    kap_engine_ingress(e, each_ingress, &text);
+    assert_string_equal(text.p, want.p);
+    kap_engine_free(e);
+}
+
 /* For members that know neither packed points nor unsigned integers nor bad lines nor times of several units. */
 TEST(test_rewrite)
 {
@@ -597,6 +612,7 @@ int main(void)
         cmocka_unit_test(test_routing),
         cmocka_unit_test(test_the_series_that_a_task_watches),
         cmocka_unit_test(test_errors_and_counters),
+        cmocka_unit_test(measurements_that_come_in_turn_are_counted),
         cmocka_unit_test(test_rewrite),
         cmocka_unit_test(test_a_failing_task),
         cmocka_unit_test(test_a_task_that_holds_too_much_is_ended),
