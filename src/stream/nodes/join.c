@@ -42,6 +42,7 @@ static enum kap_status open_join(struct kap_node *n, void *state, struct kap_err
     for (size_t i = 0; i < s->nparents; i++)
         s->passed_ns[i] = JOIN_NEVER;
     s->idle_ns = kap_idle_ns(kap_node_graph(n), s->cfg->idle_ns);
+    s->rounded_ns = kap_time_round(0, s->cfg->tolerance_ns);
     s->on = KAP_ARRAY(const struct kap_sym *, s->cfg->on.n + 1);
     for (size_t i = 0; i < s->cfg->on.n; i++)
         s->on[i] = kap_sym(s->cfg->on.v[i]);
@@ -131,7 +132,7 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
         take(n, s, g, in, kap_message_point(n, p));
         return;
     }
-    const int64_t t_ns = kap_time_round(p->time_ns, s->cfg->tolerance_ns);
+    const int64_t t_ns = join_round(s, p->time_ns);
     const struct set *set = g->first;
     g->stays[in] = KAP_STAY_HERE;
     if (set && set->time_ns == t_ns && set->size + 1 == s->nparents && set->v[in].kind == KAP_MESSAGE_NONE) {
@@ -338,7 +339,7 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
             }
 }
 
-static void load_time(const struct state *s, struct group *g, size_t src, int64_t time_ns)
+static void load_time(struct state *s, struct group *g, size_t src, int64_t time_ns)
 {
     if (time_ns == JOIN_NEVER || time_ns == INT64_MAX || __builtin_add_overflow(time_ns, shift_of(s), &time_ns))
         g->head_ns[src] = time_ns;

@@ -66,6 +66,7 @@ struct state {
     int64_t *passed_ns;
     int64_t idle_ns; /* a parent that is further behind the others than this is not waited for */
     int64_t held_bytes;
+    int64_t rounded_ns; /* the latest result of join_round() */
     struct kap_field_buf fields;
 };
 
@@ -84,6 +85,17 @@ struct group {
     uint8_t *stays;           /* by parent: enum kap_stay */
     uint16_t *columns;        /* by parent: numbers of lists in join_columns.c; NULL: an inner join */
 };
+
+/* Rounds to the tolerance. That takes two divisions, but most times have the same result as the previous one. */
+static inline int64_t join_round(struct state *s, int64_t time_ns)
+{
+    const int64_t tolerance_ns = s->cfg->tolerance_ns;
+    int64_t ahead_ns;
+    if (__builtin_sub_overflow(time_ns, s->rounded_ns, &ahead_ns) || ahead_ns < -(tolerance_ns / 2) ||
+        ahead_ns >= tolerance_ns - tolerance_ns / 2)
+        s->rounded_ns = kap_time_round(time_ns, tolerance_ns);
+    return s->rounded_ns;
+}
 
 /* Rounded to the tolerance. */
 static inline int64_t queued_time(const struct state *s, const struct queued *q)
@@ -104,7 +116,7 @@ struct set *join_set_find(struct kap_node *n, struct state *s, struct group *g, 
 void join_set_put(struct state *s, struct set *set, size_t src, struct kap_message m);
 void join_collect(struct kap_node *n, struct state *s, struct group *g, size_t src, int64_t t_ns, struct kap_message m);
 
-void join_set_came(const struct state *s, struct group *g, size_t src, int64_t time_ns);
+void join_set_came(struct state *s, struct group *g, size_t src, int64_t time_ns);
 
 /* --- join_emit.c --- */
 

@@ -50,9 +50,9 @@ void join_set_pop(struct kap_node *n, struct state *s, struct group *g)
 /* ---- sets of a group ---- */
 
 /* Something of this time has come from a parent. */
-void join_set_came(const struct state *s, struct group *g, size_t src, int64_t time_ns)
+void join_set_came(struct state *s, struct group *g, size_t src, int64_t time_ns)
 {
-    g->head_ns[src] = kap_time_round(time_ns, s->cfg->tolerance_ns);
+    g->head_ns[src] = join_round(s, time_ns);
     if (g->seen_ns)
         g->seen_ns[src] = time_ns;
 }

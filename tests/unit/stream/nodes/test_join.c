@@ -193,6 +193,16 @@ static void tolerance_rounds_and_late_sides_still_match(void **state)
                   "point a g= {g=} {x.v=6,y.v=5} 5000\n");
 }
 
+/* Each time follows one that rounds to a neighbouring multiple, or to the same. */
+static void halves_of_the_tolerance_round_to_the_later_time(void **state)
+{
+    assert_script(TWO "a|join(b).as('x', 'y').tolerance(1u)|log()",
+                  "a v=1 500\nb v=2 1499\na v=3 1500\nb v=4 1500\na v=5 1499\nb v=6 500\n", "join4",
+                  "point a g= {g=} {x.v=1,y.v=2} 1000\n"
+                  "point a g= {g=} {x.v=3,y.v=4} 2000\n"
+                  "point a g= {g=} {x.v=5,y.v=6} 1000\n");
+}
+
 static void points_within_the_tolerance_meet_wherever_it_begins(void **state)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, want = { 0 };
@@ -407,6 +417,7 @@ int main(void)
         cmocka_unit_test(the_delimiter_may_be_empty),
         cmocka_unit_test(equal_times_pair_up_in_order),
         cmocka_unit_test(tolerance_rounds_and_late_sides_still_match),
+        cmocka_unit_test(halves_of_the_tolerance_round_to_the_later_time),
         cmocka_unit_test(points_within_the_tolerance_meet_wherever_it_begins),
         cmocka_unit_test(a_tolerance_changes_nothing_for_points_on_its_multiples),
         cmocka_unit_test(batches_are_joined_within_the_tolerance),
