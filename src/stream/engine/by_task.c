@@ -31,7 +31,6 @@ static void put_aside(struct kap_by_task *q)
     }
     q->nlatest = 0;
     q->now = NULL;
-    q->branch = NULL;
 }
 
 static void work_off(struct kap_worker *w, struct kap_task *t, const struct kap_lane_entry *v, uint32_t n)
@@ -112,9 +111,7 @@ void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t
     struct kap_by_task *q = &w->by_task;
     if (to->branch->task != q->now)
         change_task(q, to->branch->task);
-    q->branch = to->branch;
-    q->node = to->branch->node->gn;
-    q->latest[q->nlatest++] = kap_entry_for(to, q->node, point);
+    q->latest[q->nlatest++] = kap_entry_for(to, to->branch->node->gn, point);
     if (q->nlatest == q->most)
         kap_by_task_full(w);
 }

@@ -149,11 +149,9 @@ static inline const struct kap_target *kap_route_targets(const struct kap_route 
 
 struct kap_index; /* index.c */
 
-struct kap_by_task {                   /* by_task.c: points of the present batch that wait for their tasks */
-    struct kap_task *now;              /* that the latest ones are for; NULL: none */
-    const struct kap_branch *branch;   /* that the very latest came by; NULL: none */
-    const struct kap_graph_node *node; /* of that branch */
-    uint32_t most;                     /* so many latest ones, and the task's points are worked off */
+struct kap_by_task {      /* by_task.c: points of the present batch that wait for their tasks */
+    struct kap_task *now; /* that the latest ones are for; NULL: none */
+    uint32_t most;        /* so many latest ones, and the task's points are worked off */
     struct kap_lane_entry latest[KAP_ROWS_MAX];
     uint32_t nlatest;
     struct kap_waiting_point {

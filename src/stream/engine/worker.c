@@ -507,21 +507,33 @@ static inline void take_in(struct kap_worker *w, const struct kap_target *to, si
     }
 }
 
-/* The usual case: the points from the i-th on have the branch of the latest one, and no other. Returns the index after them. */
-static size_t continue_branch(struct kap_worker *w, const struct kap_line_batch *b, size_t i)
+static inline bool is_of_latest_task(const struct kap_by_task *q, const struct kap_branch *b)
+{
+    return b->task == q->now && !b->dead && b->node;
+}
+
+/* The usual case: the points from the i-th on have one branch each, which is of the task of the latest one. Returns the index
+ * after them. */
+static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b, size_t i)
 {
     struct kap_by_task *q = &w->by_task;
     const struct kap_line_point *const points = b->points; /* copies, to be kept in registers */
     const struct kap_route *const routes = w->routes;
-    const struct kap_branch *const branch = q->branch;
-    const struct kap_graph_node *const node = q->node;
+    const struct kap_branch *branch = routes[points[i].series_id].one.branch;
+    const struct kap_graph_node *node = branch->node->gn;
     const uint32_t nroutes = w->nroutes, version = w->version;
     const size_t end = KAP_MIN(b->n, i + q->most - q->nlatest);
     struct kap_lane_entry *next = q->latest + q->nlatest;
     for (; i < end && points[i].series_id < nroutes; i++) {
         const struct kap_target *to = &routes[points[i].series_id].one;
-        if (to->version != version || to->n != 1 || to->branch != branch)
+        if (to->version != version || to->n != 1)
             break;
+        if (__builtin_expect(to->branch != branch, 0)) {
+            if (!is_of_latest_task(q, to->branch))
+                break;
+            branch = to->branch;
+            node = branch->node->gn;
+        }
         if (nroutes >= FETCH_FROM_ROUTES)
             fetch_ahead(w, b, i);
         *next++ = kap_entry_for(to, node, (uint32_t)i);
@@ -548,8 +560,8 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
     kap_already_read_expire(w, in->began_ns);
     for (size_t i = 0; i < b->n;) {
         const struct kap_route *r = route_of(w, &b->points[i]);
-        if (r->one.n == 1 && r->one.branch == w->by_task.branch && !w->reads) {
-            i = continue_branch(w, b, i);
+        if (r->one.n == 1 && is_of_latest_task(&w->by_task, r->one.branch) && !w->reads) {
+            i = continue_task(w, b, i);
             continue;
         }
         const struct kap_target *targets = kap_route_targets(r);
