@@ -111,7 +111,7 @@ void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t
     struct kap_by_task *q = &w->by_task;
     if (to->branch->task != q->now)
         change_task(q, to->branch->task);
-    q->latest[q->nlatest++] = kap_entry_for(to, to->branch->node->gn, point);
+    kap_entry_set(&q->latest[q->nlatest++], to, to->branch->node->gn, point);
     if (q->nlatest == q->most)
         kap_by_task_full(w);
 }

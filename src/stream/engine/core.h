@@ -285,12 +285,17 @@ void kap_by_task_done(struct kap_by_task *q);
 /* A point of the worker's batch, for a task. */
 void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t point);
 void kap_by_task_full(struct kap_worker *w);
-static inline struct kap_lane_entry kap_entry_for(const struct kap_target *to, const struct kap_graph_node *node,
-                                                  uint32_t point)
+/* Sets the members one by one. A whole entry would be made on the stack in parts, and its copy would wait for those stores. */
+static inline void kap_entry_set(struct kap_lane_entry *x, const struct kap_target *to,
+                                 const struct kap_graph_node *node, uint32_t point)
 {
-    return (struct kap_lane_entry){
-        .group = to->group, .node = node, .point = point, .lane = to->lane & 15, .decided = to->decided
-    };
+    const unsigned lane = to->lane & 15, decided = to->decided;
+    x->group = to->group;
+    x->node = node;
+    x->point = point;
+    x->turn = 0;
+    x->lane = lane;
+    x->decided = decided;
 }
 void kap_by_task_run(struct kap_worker *w); /* works off all that wait */
 

@@ -536,7 +536,7 @@ static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b
         }
         if (nroutes >= FETCH_FROM_ROUTES)
             fetch_ahead(w, b, i);
-        *next++ = kap_entry_for(to, node, (uint32_t)i);
+        kap_entry_set(next++, to, node, (uint32_t)i);
     }
     q->nlatest = (uint32_t)(next - q->latest);
     if (q->nlatest == q->most)
