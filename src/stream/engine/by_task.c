@@ -52,6 +52,19 @@ static void work_off_waiting(struct kap_worker *w, struct kap_task *t)
     work_off(w, t, v, n);
 }
 
+/* With hundreds of tasks, little of each is still in the processor's caches. So the next task is fetched while the present
+ * one works. */
+static inline void fetch_task(const struct kap_task *t)
+{
+    __builtin_prefetch(t->shard);
+    __builtin_prefetch(&t->shard->lanes);
+    __builtin_prefetch(&t->shard->nodes);
+    if (!t->next_by_task)
+        return;
+    __builtin_prefetch(&t->next_by_task->shard);
+    __builtin_prefetch(&t->next_by_task->next_by_task);
+}
+
 void kap_by_task_run(struct kap_worker *w)
 {
     struct kap_by_task *q = &w->by_task;
@@ -59,6 +72,8 @@ void kap_by_task_run(struct kap_worker *w)
     put_aside(q);
     for (struct kap_task *t = q->tasks, *next; t; t = next) {
         next = t->next_by_task;
+        if (next && next->shard)
+            fetch_task(next);
         t->has_points = false;
         if (t->npoints)
             work_off_waiting(w, t);
@@ -106,11 +121,20 @@ void kap_by_task_full(struct kap_worker *w)
         kap_by_task_run(w);
 }
 
+/* Another processor has parsed the point, and its task reads it later. */
+static inline void fetch_point(const struct kap_line_batch *b, const struct kap_line_point *p)
+{
+    __builtin_prefetch(p->series);
+    if (b->cells)
+        __builtin_prefetch(b->cells + p->first);
+}
+
 void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t point)
 {
     struct kap_by_task *q = &w->by_task;
     if (to->branch->task != q->now)
         change_task(q, to->branch->task);
+    fetch_point(w->batch, &w->batch->points[point]);
     kap_entry_set(&q->latest[q->nlatest++], to, to->branch->node->gn, point);
     if (q->nlatest == q->most)
         kap_by_task_full(w);

@@ -536,6 +536,8 @@ static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b
         }
         if (nroutes >= FETCH_FROM_ROUTES)
             fetch_ahead(w, b, i);
+        __builtin_prefetch(points[i].series); /* The task reads both when it has enough points. */
+        __builtin_prefetch(to->group);
         kap_entry_set(next++, to, node, (uint32_t)i);
     }
     q->nlatest = (uint32_t)(next - q->latest);
