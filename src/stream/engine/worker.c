@@ -455,29 +455,6 @@ void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_
             feed_branch(w, t->branches[k], b, i); /* NOLINT(clang-analyzer-unix.Malloc): then there are none */
 }
 
-/* With many series nearly every look-up below misses the processor's caches. The data for later points are fetched
- * in steps; each step follows the pointer that the previous one has fetched. */
-enum { FETCH_ROUTE = 12, FETCH_TARGETS = 8, FETCH_GROUP = 4, FETCH_FROM_ROUTES = 8192 };
-
-static void fetch_ahead(const struct kap_worker *w, const struct kap_line_batch *b, size_t i)
-{
-    if (w->nroutes < FETCH_FROM_ROUTES || i + FETCH_ROUTE >= b->n)
-        return;
-    const struct kap_line_point *p = &b->points[i];
-    if (p[FETCH_ROUTE].series_id < w->nroutes)
-        __builtin_prefetch(&w->routes[p[FETCH_ROUTE].series_id]);
-    __builtin_prefetch(p[FETCH_TARGETS].series);
-    if (p[FETCH_TARGETS].series_id < w->nroutes) {
-        const struct kap_route *r = &w->routes[p[FETCH_TARGETS].series_id];
-        __builtin_prefetch(r->one.n > 1 ? (const void *)r->many : r->one.group);
-    }
-    if (p[FETCH_GROUP].series_id >= w->nroutes)
-        return;
-    const struct kap_route *r = &w->routes[p[FETCH_GROUP].series_id];
-    if (r->one.version == w->version && r->one.n > 1)
-        __builtin_prefetch(r->many[0].group);
-}
-
 /* More input waits behind the present one, and another worker has none, and a processor. */
 static bool needs_help(const struct kap_worker *w, size_t present_bytes)
 {
@@ -534,8 +511,6 @@ static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b
             branch = to->branch;
             node = branch->node->gn;
         }
-        if (nroutes >= FETCH_FROM_ROUTES)
-            fetch_ahead(w, b, i);
         __builtin_prefetch(points[i].series); /* The task reads both when it has enough points. */
         __builtin_prefetch(to->group);
         kap_entry_set(next++, to, node, (uint32_t)i);
@@ -567,7 +542,6 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
             continue;
         }
         const struct kap_target *targets = kap_route_targets(r);
-        fetch_ahead(w, b, i);
         for (uint32_t k = 0; k < r->one.n; k++)
             if (!w->reads || !kap_already_read(w, targets[k].branch, i))
                 take_in(w, &targets[k], i, spread);
