@@ -108,6 +108,9 @@ unit_tests = {
     'cluster/input': [
         'known',
     ],
+    'cluster/transfer': [
+        'presence',
+    ],
     'config': [
         'config',
         'toml',

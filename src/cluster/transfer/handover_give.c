@@ -38,16 +38,19 @@ void handover_give_expire(struct kap_handover *h, bool all)
 
 /* --- WHO --- */
 
-static struct presence presence_for(struct kap_handover *h, const Kap__Rpc__TaskAsk *ask)
+struct presence handover_presence(struct kap_task_here here, int64_t run_ns, uint64_t graph)
 {
-    const struct kap_task_here here = kap_tasks_here(h->tasks, kap_pb_str(ask->id));
-    const bool same = (ask->run_ns == 0 || here.run_ns == ask->run_ns) &&
-                      (ask->graph == 0 || here.graph == ask->graph || here.starts);
+    const bool same = (run_ns == 0 || here.run_ns == run_ns) && (graph == 0 || here.graph == graph || here.starts);
     if (same || here.presence == KAP_TASK_SEEKING) /* A member that seeks keeps its checkpoint when the task changes. */
         return (struct presence){ here.presence, here.fills, here.starts };
     /* One of both members has not got a change of the task yet. The caller must not begin with an older state meanwhile. */
-    return (struct presence){ .starts = here.presence == KAP_TASK_PRESENT && ask->run_ns &&
-                                        here.run_ns != ask->run_ns };
+    const bool has_state = here.presence == KAP_TASK_PRESENT || here.starts;
+    return (struct presence){ .starts = has_state && run_ns && here.run_ns != run_ns };
+}
+
+static struct presence presence_for(struct kap_handover *h, const Kap__Rpc__TaskAsk *ask)
+{
+    return handover_presence(kap_tasks_here(h->tasks, kap_pb_str(ask->id)), ask->run_ns, ask->graph);
 }
 
 static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,

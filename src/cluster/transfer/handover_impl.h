@@ -109,6 +109,8 @@ struct presence {
     int64_t running_since_ns; /* see kap_handover_feed.first_position */
 };
 
+/* The answer to a member that asks for this run and this graph of a task; 0 stands for any. */
+struct presence handover_presence(struct kap_task_here here, int64_t run_ns, uint64_t graph);
 /* What a member has of some tasks: presences[i] for ids[i]. False: it did not answer. */
 bool handover_who(struct kap_handover *h, const char *member, struct seeker *const *tasks, size_t n, int64_t timeout_ns,
                   struct presence *presences);

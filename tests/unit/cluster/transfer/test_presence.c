@@ -1,0 +1,43 @@
+/* What a member tells another one that seeks the state of a task. That one begins alone unless it hears of a state. */
+#include "cluster/transfer/handover_impl.h"
+
+#include "seeded.h"
+
+enum { OLD_RUN = 1, NEW_RUN = 2, OLD_GRAPH = 10, NEW_GRAPH = 20 };
+
+static const struct kap_task_here running = { .presence = KAP_TASK_PRESENT, .run_ns = NEW_RUN, .graph = NEW_GRAPH };
+static const struct kap_task_here reloading = { .presence = KAP_TASK_ABSENT, .run_ns = NEW_RUN, .starts = true };
+
+static void expect(struct presence got, enum kap_task_presence presence, bool starts)
+{
+    assert_int_equal(got.presence, presence);
+    assert_int_equal(got.starts, starts);
+}
+
+TEST(a_replica_of_the_same_run_gives_its_state)
+{
+    expect(handover_presence(running, NEW_RUN, NEW_GRAPH), KAP_TASK_PRESENT, false);
+    expect(handover_presence(running, 0, 0), KAP_TASK_PRESENT, false);
+    expect(handover_presence(reloading, NEW_RUN, NEW_GRAPH), KAP_TASK_ABSENT, true);
+}
+
+TEST(a_member_that_lacks_a_change_waits_for_the_state_also_during_the_reload)
+{
+    expect(handover_presence(running, OLD_RUN, OLD_GRAPH), KAP_TASK_ABSENT, true);
+    expect(handover_presence(reloading, OLD_RUN, OLD_GRAPH), KAP_TASK_ABSENT, true);
+}
+
+TEST(nobody_waits_for_a_member_without_the_task)
+{
+    expect(handover_presence((struct kap_task_here){ KAP_TASK_ABSENT }, OLD_RUN, OLD_GRAPH), KAP_TASK_ABSENT, false);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_replica_of_the_same_run_gives_its_state),
+        cmocka_unit_test(a_member_that_lacks_a_change_waits_for_the_state_also_during_the_reload),
+        cmocka_unit_test(nobody_waits_for_a_member_without_the_task),
+    };
+    return RUN_TESTS(tests);
+}
