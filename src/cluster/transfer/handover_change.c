@@ -27,11 +27,21 @@ static bool await_entry(struct kap_handover *h, int64_t for_ns)
     return is_due;
 }
 
+/* Under the lock. The log does not take an equal entry again, so a member that is late must not wait for one. Several may have passed,
+ * as when each member has loaded the same changed file. */
+static bool has_passed(const struct kap_handover *h, int64_t run_ns)
+{
+    for (size_t i = 0; i < HANDOVER_CHANGES; i++)
+        if (h->changed_to_ns[i] == run_ns)
+            return true;
+    return false;
+}
+
 static void set_change(struct kap_handover *h, int64_t run_ns)
 {
     kap_lock(&h->lock);
     h->changes_to_ns = run_ns;
-    h->is_change_due = run_ns && run_ns == h->changed_to_ns; /* The log does not take an equal entry again. */
+    h->is_change_due = run_ns && has_passed(h, run_ns);
     pthread_cond_broadcast(&h->woken);
     kap_unlock(&h->lock);
 }
@@ -66,7 +76,7 @@ void kap_handover_change_is_due(struct kap_handover *h, int64_t run_ns)
 {
     const int64_t until_ns = handover_now(h) + ENDS_NS;
     kap_lock(&h->lock);
-    h->changed_to_ns = run_ns;
+    h->changed_to_ns[h->nchanges++ % HANDOVER_CHANGES] = run_ns;
     if (h->changes_to_ns == run_ns) {
         h->is_change_due = true;
         pthread_cond_broadcast(&h->woken);

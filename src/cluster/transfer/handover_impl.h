@@ -68,6 +68,8 @@ struct kap_handover_stats {
     uint64_t taken, given, from_checkpoint, copies_sent, copies_kept, failed;
 };
 
+enum { HANDOVER_CHANGES = 64 }; /* that may pass while a member waits in one of its own */
+
 struct kap_handover {
     struct kap_handover_options opts;
     struct kap_tasks *tasks;
@@ -84,12 +86,13 @@ struct kap_handover {
     struct seeker *arrived;
     bool wake, stopping, leaving;
     int64_t leaving_until_ns;
-    int64_t changed_ns;       /* when the members changed; 0: checkpoints were sent since */
-    int64_t refuses_until_ns; /* clients, as it is being removed; 0: it does not */
-    int64_t changed_to_ns;    /* the run of the latest entry for a change */
-    int64_t changes_to_ns;    /* the next run of the task that waits for its change; 0: none does */
-    bool is_change_due;       /* then: its entry has come, and the input waits */
-    bool has_missed;          /* see kap_handover_stop_replicas() */
+    int64_t changed_ns;                      /* when the members changed; 0: checkpoints were sent since */
+    int64_t refuses_until_ns;                /* clients, as it is being removed; 0: it does not */
+    int64_t changed_to_ns[HANDOVER_CHANGES]; /* the runs of the latest entries for changes, as a ring */
+    size_t nchanges;
+    int64_t changes_to_ns; /* the next run of the task that waits for its change; 0: none does */
+    bool is_change_due;    /* then: its entry has come, and the input waits */
+    bool has_missed;       /* see kap_handover_stop_replicas() */
     struct transfer *outgoing, *incoming;
     uint64_t last_transfer;
     struct kap_handover_stats stats;
