@@ -537,7 +537,7 @@ paths:
       operationId: updateTask
       tags: [tasks]
       summary: Change a task.
-      description: What is not given stays; dbrps and vars are replaced as a whole; another id renames. A running task
+      description: What is not given stays; dbrps and vars are replaced as a whole; another id renames, and starts the task anew. Otherwise a running task
         goes on with its old definition until it is disabled and enabled.
       requestBody:
         required: true
