@@ -47,7 +47,7 @@ struct kap_batches {
     uint64_t queries, failures;
     int64_t wall_ahead_ns; /* of the monotonic clock */
     int64_t done_ns;       /* the latest tick that has had its answer */
-    bool has_news, is_reporting, has_ended_reports;
+    bool has_news, is_reporting, is_halted;
     bool watched;
     size_t idle, nthreads;
     pthread_t threads[KAP_BATCH_THREADS];
@@ -246,7 +246,7 @@ static void report_done(struct kap_batches *b)
     b->has_news = true;
     if (!b->opt.done || b->is_reporting)
         return;
-    for (b->is_reporting = true; b->has_news && !b->has_ended_reports;) {
+    for (b->is_reporting = true; b->has_news && !b->is_halted;) {
         KAP_AUTO_BUF struct kap_buf unanswered = { 0 };
         const int64_t done_ns = b->done_ns;
         list_unanswered(b, &unanswered);
@@ -255,7 +255,7 @@ static void report_done(struct kap_batches *b)
         if (b->opt.store_events)
             b->opt.store_events(b->opt.store_ctx);
         kap_lock(&b->lock);
-        if (!b->has_ended_reports)
+        if (!b->is_halted)
             b->opt.done(b->opt.done_ctx, done_ns, kap_buf_str(&unanswered));
         kap_unlock(&b->lock);
         kap_sleep(REPORT_NS);
@@ -272,11 +272,11 @@ static void report_at_once(struct kap_batches *b)
         b->opt.done(b->opt.done_ctx, b->done_ns, kap_buf_str(&unanswered));
 }
 
-void kap_batches_end_reports(struct kap_batches *b)
+void kap_batches_halt(struct kap_batches *b)
 {
     kap_lock(&b->lock);
     report_at_once(b);
-    b->has_ended_reports = true;
+    b->is_halted = true;
     kap_unlock(&b->lock);
 }
 
@@ -400,7 +400,7 @@ static void watch(struct kap_batches *b)
     while (!b->stopping) {
         const int64_t now_ns = kap_clock_wall(b->opt.clock);
         follow_clock(b, now_ns);
-        const struct asker *first = kap_heap_peek(&b->schedule);
+        const struct asker *first = b->is_halted ? NULL : kap_heap_peek(&b->schedule);
         if (first && first->due_ns <= now_ns) {
             run_due(b, now_ns);
             return;
@@ -495,7 +495,7 @@ void kap_batches_free(struct kap_batches *b)
     if (!b)
         return;
     kap_lock(&b->lock);
-    b->stopping = b->has_ended_reports = true;
+    b->stopping = b->is_halted = true;
     for (struct asker *a = b->all; a; a = a->next)
         atomic_store(&a->stopped, true);
     pthread_cond_broadcast(&b->changed);

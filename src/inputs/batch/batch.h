@@ -50,9 +50,9 @@ struct kap_batch_past { /* zeros: the task begins with the next tick */
 enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, struct kap_graph *graph,
                                   const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns,
                                   struct kap_batch_past past, struct kap_error *err);
-/* Before all tasks are stopped: calls `done` for the last time, as a later call would not list the queries that were cut off.
- * The caller stores the events. */
-void kap_batches_end_reports(struct kap_batches *b);
+/* Before all tasks are stopped: begins no more queries, and calls `done` for the last time. A later call would not list the
+ * queries that were cut off. The caller stores the events. */
+void kap_batches_halt(struct kap_batches *b);
 /* Waits for its queries that are under way, which are cut off. Nothing happens for an unknown one. */
 void kap_batches_stop(struct kap_batches *b, struct kap_str id);
 

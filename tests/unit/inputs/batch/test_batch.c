@@ -234,6 +234,18 @@ TEST(a_restart_with_a_slower_clock_repeats_no_query)
     close_all();
 }
 
+TEST(no_query_begins_after_a_halt)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    kap_batches_halt(t.batches);
+    atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
+    nanosleep(&(struct timespec){ 1, 200000000 }, NULL); /* The schedule looks at the clock once a second. */
+    assert_false(has_begun);
+    close_all();
+}
+
 TEST(no_state_is_taken_in_the_middle_of_an_answer)
 {
     const struct server_answer ok = { .status = 200, .body = ROW };
@@ -385,6 +397,7 @@ int main(void)
         cmocka_unit_test(the_clock_of_a_cluster_goes_back_and_each_tick_is_asked_for_once),
         cmocka_unit_test(a_state_that_is_taken_before_the_first_answer_says_where_queries_begin),
         cmocka_unit_test(a_restart_with_a_slower_clock_repeats_no_query),
+        cmocka_unit_test(no_query_begins_after_a_halt),
         cmocka_unit_test(no_state_is_taken_in_the_middle_of_an_answer),
         cmocka_unit_test(ticks_that_are_too_late_are_left_out_and_it_is_said),
         cmocka_unit_test(an_answer_says_how_far_time_has_come),
