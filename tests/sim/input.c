@@ -286,6 +286,23 @@ static void a_write_that_was_committed_alone_keeps_its_place(void **state)
     }
 }
 
+/* The leader of two is half of its view. But its follower and the member that is returning form a larger one, which lacks its writes. */
+static void the_leader_is_cut_off_while_a_third_member_returns(void **state)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct members *m = balanced(seed, 3);
+        const int leader = members_leader(m), third = (leader + 1) % 3;
+        members_away(m, PART, third, 6 * KAP_S);
+        members_run(m, (int64_t)seed * 50 * KAP_MS);
+        for (int i = 1; i < 3; i++)
+            members_break_one_way(m, leader, (leader + i) % 3);
+        members_run(m, 15 * KAP_S);
+        for (int i = 1; i < 3; i++)
+            members_break(m, leader, (leader + i) % 3, false);
+        judge(m, "cut off while a third member returns", 0);
+    }
+}
+
 /* A follower that is cut off holds a write until more data arrive. Its only client sends none before it has a response. */
 static void a_held_write_does_not_block_its_client(void **state)
 {
@@ -607,6 +624,7 @@ int main(int argc, char **argv)
         TEST(one_of_two_is_cut_off),
         TEST(the_smaller_side),
         TEST(a_write_that_was_committed_alone_keeps_its_place),
+        TEST(the_leader_is_cut_off_while_a_third_member_returns),
         TEST(a_held_write_does_not_block_its_client),
         TEST(a_suspended_member_holds_its_backlog),
         TEST(the_backlog_of_a_suspended_follower_comes_last),

@@ -308,15 +308,18 @@ static void append_all(struct kap_delivery *d)
     }
 }
 
-/* A write does not wait for a member that hangs, as long as half of the view has it. */
+/* A write does not wait for a member that hangs, as long as half of the members have it. Those outside the view count if
+ * they run: with the silent ones they may form a larger view, in which the write would come after its client's next ones. */
 static void commit(struct kap_delivery *d)
 {
     uint64_t index = d->log.last, others_have = 0;
-    size_t awaited = 1, others = 0;
+    size_t awaited = 1, others = 0, outside = 0;
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if (!view_has(d, p->contact.process) || p->join.admitted)
+        if (!view_has(d, p->contact.process) || p->join.admitted) {
+            outside += p->listed && liveness(d, p) != KAP_DOWN && d->now - p->contact.heard_at < KAP_TAKEOVER_NS;
             continue;
+        }
         const uint64_t has = p->contact.status.leader == d->process ? p->contact.status.index : 0;
         if (has < d->log.last && (d->now - p->contact.heard_at > KAP_WRITE_WAIT_NS || view_lags(d, p))) {
             others++;
@@ -326,7 +329,7 @@ static void commit(struct kap_delivery *d)
             awaited++;
         }
     }
-    if (awaited < others || index <= d->input.committed)
+    if ((others && awaited < others + outside) || index <= d->input.committed)
         return;
     d->input.committed = index;
     if (others == awaited)
