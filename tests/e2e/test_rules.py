@@ -164,8 +164,12 @@ class Rules(unittest.TestCase):
         b.open(self.b.url + address)  # another member goes on with it
         b.sees('1 line changed, not saved', '12 fewer notifications')
         b.eval('localStorage.setItem("name", "ben")')
+        # An observer runs before the browser handles the next key.
+        b.eval('''new MutationObserver(() => { window.focused ??= document.querySelector(".reason input")?.matches(":focus") })
+                  .observe(document.body, { childList: true, subtree: true })''')
         b.press('Control+s')
         b.sees('What changes', 'var warn = 82.0')
+        self.assertTrue(b.eval('window.focused'), 'the field has the focus as soon as it is drawn')
         b.type('short peaks')
         self.shown('review')
         b.press('Control+Enter')

@@ -1,5 +1,5 @@
 /* A value that components follow. */
-import { useEffect, useReducer } from 'preact/hooks'
+import { useLayoutEffect, useReducer } from 'preact/hooks'
 
 export interface Cell<T> {
   value: T
@@ -23,7 +23,8 @@ export function cell<T>(value: T): Cell<T> {
     },
     use() {
       const redraw = useRedraw()
-      useEffect(() => {
+      // useEffect runs after the paint, and would miss a value that is set until then.
+      useLayoutEffect(() => {
         users.add(redraw)
         return () => void users.delete(redraw)
       }, [])

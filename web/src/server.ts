@@ -1,5 +1,5 @@
 /* The member that serves this page: calls, answers that are kept up to date, and whether it is there. */
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { cell, keep, kept, useRedraw } from './cell'
 import { setServerTime } from './format'
 import { ROOT } from './route'
@@ -184,7 +184,8 @@ export function useAnswer<T>(path: string, on = '', every = 60_000, body?: unkno
     entry = entries.get(key) ?? { ...none.current, on, users: new Map(), ...(body ? {} : recall(key)) }
     entries.set(key, entry)
   }
-  useEffect(() => {
+  // useEffect runs after the paint, and would miss a response that arrives until then.
+  useLayoutEffect(() => {
     if (!path) return
     entry.users.set(redraw, every)
     entry.on = on

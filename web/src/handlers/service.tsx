@@ -1,5 +1,5 @@
 /* The section of the configuration that all handlers of a kind use, such as the address of the mail server. */
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import { API, call, useAnswer } from '../server'
 import type { HandlerKind, Schemas } from '../types'
 import { OptionFields } from './fields'
@@ -17,7 +17,7 @@ export function useService(kind: HandlerKind | undefined, own: Options, isNew: b
   const elements = value?.elements ?? []
   const element = name && key ? elements.find((e) => e.options[key] === name) : (elements.find((e) => e.options.default) ?? elements[0])
   const [changed, set] = useState<Typed>({})
-  useEffect(() => set({}), [service?.section])
+  useLayoutEffect(() => set({}), [service?.section])
   const mayChange = !!value || error?.status === 404 // a section without elements is not found
   const isOff = hasSwitch && !element?.options.enabled
   const typed = isNew && isOff ? { enabled: true, ...changed } : changed

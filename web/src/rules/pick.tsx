@@ -1,5 +1,5 @@
 /* A text that is chosen from the known ones, or typed. */
-import { useEffect, useId, useRef, useState } from 'preact/hooks'
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { useWrong } from './wrong'
 
 export type Choice = [value: string, label: string]
@@ -31,7 +31,8 @@ export function Pick({
   const wrong = typed !== undefined && wrongWith?.(typed)
   const isText = typed !== undefined || !choices.length
   useWrong(!!wrong)
-  useEffect(() => {
+  // The user may type as soon as the field is drawn.
+  useLayoutEffect(() => {
     if (isText && choices.length && document.activeElement !== input.current) input.current?.select()
     if (isText && choices.length) input.current?.focus()
   }, [isText])

@@ -1,5 +1,5 @@
 /* What changes, and why: the last step before a rule is saved. */
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { since } from '../format'
 import { Button, Refusal, say, useAction } from '../parts'
 import { go, path } from '../route'
@@ -26,7 +26,8 @@ async function checkLatest(id: string, who: string, note: string): Promise<void>
 
 export function Reason({ note, set }: { note: string; set: (note: string) => void }) {
   const ref = useRef<HTMLInputElement>(null)
-  useEffect(() => ref.current?.focus(), [])
+  // The user may type as soon as the field is drawn.
+  useLayoutEffect(() => ref.current?.focus(), [])
   return (
     <label class="reason">
       <b>Why?</b>
