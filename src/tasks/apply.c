@@ -117,31 +117,39 @@ void kap_tasks_apply_placement(struct kap_tasks *t)
     kap_free(v);
 }
 
-static struct kap_change *take_change(struct kap_tasks *t)
+static bool has_changes(struct kap_tasks *t)
 {
     kap_lock(&t->queue_lock);
+    const bool has = t->queue != NULL;
+    kap_unlock(&t->queue_lock);
+    return has;
+}
+
+/* A change leaves the queue under the change lock, so a request that finds the queue empty comes after it. */
+static void apply_next(struct kap_tasks *t)
+{
+    kap_lock(&t->change);
+    kap_lock(&t->queue_lock);
     struct kap_change *c = t->queue;
-    if (c && !(t->queue = c->next))
+    if (!(t->queue = c->next))
         t->queue_end = &t->queue;
     kap_unlock(&t->queue_lock);
-    return c;
+    if (c->reached)
+        sem_post(c->reached);
+    else if (c->id)
+        kap_definitions_apply(t->opt.definitions, c->kind, kap_str(c->id));
+    else
+        kap_tasks_apply_placement(t);
+    kap_unlock(&t->change);
+    kap_free(c->id);
+    kap_free(c);
 }
 
 int64_t kap_tasks_apply_changes(void *tasks)
 {
     struct kap_tasks *t = tasks;
-    for (struct kap_change *c; (c = take_change(t));) {
-        kap_lock(&t->change);
-        if (c->reached)
-            sem_post(c->reached);
-        else if (c->id)
-            kap_definitions_apply(t->opt.definitions, c->kind, kap_str(c->id));
-        else
-            kap_tasks_apply_placement(t);
-        kap_unlock(&t->change);
-        kap_free(c->id);
-        kap_free(c);
-    }
+    while (has_changes(t))
+        apply_next(t);
     const int64_t left_ns = t->ending ? KAP_TIMER_IDLE : kap_tasks_next_restart(t);
     if (left_ns == 0) {
         kap_lock(&t->change);
@@ -208,4 +216,12 @@ void kap_tasks_catch_up(struct kap_tasks *t)
     enqueue(t, KAP_DEFINITION_TASK, NULL, &reached);
     kap_sem_wait(&reached);
     sem_destroy(&reached);
+}
+
+/* The latest change wins as a whole. One that is made to an outdated definition would undo that of another member. */
+void kap_tasks_lock_for_request(struct kap_tasks *t)
+{
+    if (has_changes(t))
+        kap_tasks_catch_up(t);
+    kap_lock(&t->change);
 }

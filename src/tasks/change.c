@@ -92,7 +92,7 @@ enum kap_status kap_tasks_request(struct kap_tasks *t, enum kap_definition_kind 
     rq.host_right = author->host_right;
     rq.user = author->user;
     rq.program = author->program;
-    kap_lock(&t->change);
+    kap_tasks_lock_for_request(t);
     t->request = &rq;
     struct kap_definition *old = id ? kap_tasks_get(t, kind, *id) : NULL;
     const enum kap_status st = id && !old ? kap_fail(err, KAP_ENOTFOUND, "%s does not exist, cannot update",
@@ -304,7 +304,7 @@ enum kap_status kap_task_update_by(struct kap_tasks *t, const struct kap_task_au
 
 enum kap_status kap_task_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
 {
-    kap_lock(&t->change);
+    kap_tasks_lock_for_request(t);
     kap_tasks_halt(t, id, true);
     const enum kap_status st = kap_task_exists(t, id) ? kap_tasks_remove(t, KAP_DEFINITION_TASK, id, err) : KAP_OK;
     kap_unlock(&t->change);

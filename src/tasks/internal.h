@@ -236,6 +236,8 @@ void kap_tasks_apply_placement(struct kap_tasks *t);                            
 enum kap_status kap_tasks_register(struct kap_tasks *t, struct kap_error *err); /* also loads the stored ones */
 void kap_tasks_unregister(struct kap_tasks *t);
 int64_t kap_tasks_apply_changes(void *tasks); /* the applier */
+/* Takes the change lock when the changes that other members have sent so far are applied. */
+void kap_tasks_lock_for_request(struct kap_tasks *t);
 
 /* task_checkpoints.c; all but _start and _end under the change lock. No-ops when no checkpoints are wanted. */
 enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err);

@@ -187,7 +187,7 @@ enum kap_status kap_template_update_by(struct kap_tasks *t, const struct kap_tas
 
 enum kap_status kap_template_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
 {
-    kap_lock(&t->change);
+    kap_tasks_lock_for_request(t);
     struct kap_definition *old = kap_tasks_get(t, KAP_DEFINITION_TEMPLATE, id);
     const enum kap_status st = old ? kap_tasks_remove(t, KAP_DEFINITION_TEMPLATE, id, err) : KAP_OK;
     kap_definition_unref(old);

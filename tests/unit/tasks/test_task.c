@@ -405,6 +405,32 @@ TEST(changes_of_other_members_take_effect)
     assert_false(kap_task_exists(s->tasks, KAP_STR("far")));
 }
 
+/* Behind a load balancer, `define` and the `enable` after it reach different members. */
+TEST(a_request_follows_the_changes_that_other_members_have_sent)
+{
+    struct server *s = *cmocka_state;
+    struct kap_error err;
+    for (int i = 0; i < 50; i++) {
+        KAP_AUTO_BUF struct kap_buf out = { 0 };
+        KAP_AUTO_FREE char *script = kap_asprintf("stream\n    |from()\n        .measurement('m%d')\n", i);
+        KAP_AUTO_FREE char *far = kap_asprintf("{\"type\": \"stream\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}],"
+                                               " \"script\": \"stream|from().measurement('m%d')\"}",
+                                               i);
+        const struct kap_str json = kap_str(far);
+        OK(kap_definitions_put(s->definitions, KAP_DEFINITION_TASK, KAP_STR("far"), json, &err), &err);
+        kap_definitions_changed(s->definitions, KAP_DEFINITION_TASK, KAP_STR("far"), &json, KAP_CHANGED_ELSEWHERE);
+        if (i % 5 == 4) {
+            OK(kap_task_update(s->tasks, KAP_STR("far"), KAP_STR("{\"status\": \"enabled\"}"), true, &out, &err), &err);
+            check_task(s, "far", "script", script);
+        }
+        if (i % 5 == 2 || i % 5 == 3) { /* The second one is of a task that this member does not have yet. */
+            OK(kap_task_delete(s->tasks, KAP_STR("far"), &err), &err);
+            assert_int_equal(kap_definitions_get(s->definitions, KAP_DEFINITION_TASK, KAP_STR("far"), &out, NULL),
+                             KAP_ENOTFOUND);
+        }
+    }
+}
+
 static bool wait_presence(struct server *s, enum kap_task_presence wanted)
 {
     for (int i = 0; i < 5000 && kap_tasks_here(s->tasks, KAP_STR("a")).presence != wanted; i++)
@@ -688,6 +714,7 @@ int main(void)
         CASE(a_template_keeps_its_databases_while_tasks_use_it),
         CASE(definitions_survive_a_restart),
         CASE(changes_of_other_members_take_effect),
+        CASE(a_request_follows_the_changes_that_other_members_have_sent),
         CASE(a_task_waits_for_its_state_and_stays_until_others_have_it),
         CASE(a_task_is_present_only_with_its_fingerprint),
         CASE(a_task_that_missed_input_seeks_again),
