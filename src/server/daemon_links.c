@@ -2,6 +2,7 @@
 #include "server/daemon_impl.h"
 #include "base/pool.h"
 #include "base/thread.h"
+#include "net/influxdb/queues.h"
 #include <semaphore.h>
 
 /* For attempts that are under way. What is not over then is tried by the others as well. */
@@ -192,9 +193,11 @@ static bool gives(void *ctx, struct kap_str id)
     return kap_handover_gives(d->handover, id);
 }
 
-static void store_events(void *ctx)
+static void store_outputs(void *ctx)
 {
-    kap_alerts_await_stored(((struct kap_daemon *)ctx)->alerts);
+    const struct kap_daemon *d = ctx;
+    kap_alerts_await_stored(d->alerts);
+    kap_influxdb_store(d->influxdb);
 }
 
 static void saved(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
@@ -280,7 +283,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->placed = placed;
     ret->seeks = seeks;
     ret->gives = gives;
-    ret->store_events = store_events;
+    ret->store_outputs = store_outputs;
     ret->saved = saved;
     ret->deleted = deleted;
     ret->in_step = changes_together;

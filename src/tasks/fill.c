@@ -334,8 +334,8 @@ static void await_events(const struct kap_fills *all)
     bool has_recovered = false;
     for (size_t i = 0; i < all->n; i++)
         has_recovered |= all->group[i]->recovered_ns != 0;
-    if (has_recovered && t->opt.store_events)
-        t->opt.store_events(t->opt.placed_ctx);
+    if (has_recovered && t->opt.store_outputs)
+        t->opt.store_outputs(t->opt.placed_ctx);
 }
 
 static void *reader_main(void *arg)

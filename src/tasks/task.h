@@ -54,8 +54,9 @@ struct kap_tasks_options {
     /* A running task is not placed here any more. True: others take its state from here first, and kap_tasks_let_go()
      * ends it. Must not call back. NULL: never. */
     bool (*gives)(void *ctx, struct kap_str id);
-    /* Waits for a moment until the alert events so far are delivered or stored. Not on the loop. May be NULL. */
-    void (*store_events)(void *ctx);
+    /* Waits for a moment until the alert events and the points for InfluxDB so far are delivered or stored. Not on the loop.
+     * May be NULL. */
+    void (*store_outputs)(void *ctx);
     /* A checkpoint was written. On the timer of the checkpoints. May be NULL. */
     void (*saved)(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
                   int64_t position_ns);

@@ -212,16 +212,16 @@ static void commit(struct kap_tasks *t, const struct saving *s)
                      s->position_ns);
 }
 
-struct savings { /* they wait together for their alert events */
+struct savings { /* they wait together for their outputs */
     struct saving v[SAVED_TOGETHER];
     size_t n, bytes;
 };
 
-/* After a crash no task raises the events that its checkpoint contains, so these must be stored first. */
+/* After a crash no task makes the outputs for the points that its checkpoint contains, so they must be stored first. */
 static void commit_all(struct kap_tasks *t, struct savings *all)
 {
-    if (all->n > 0 && t->opt.store_events)
-        t->opt.store_events(t->opt.placed_ctx);
+    if (all->n > 0 && t->opt.store_outputs)
+        t->opt.store_outputs(t->opt.placed_ctx);
     for (struct saving *s = all->v; s < all->v + all->n; s++) {
         commit(t, s);
         kap_buf_done(&s->state);

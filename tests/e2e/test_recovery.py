@@ -505,6 +505,23 @@ class Recovery(unittest.TestCase):
         self.start_all()
         wait_for('the alert', lambda: any(d.event['id'] == 'unsent' for d in sink.all()), 20)
 
+    def test_a_crash_right_after_a_checkpoint_loses_none_of_its_points_for_influxdb(self):
+        """The node and its queue each keep a point in memory for 0.3 s, unless a checkpoint needs it earlier."""
+        lines = []
+        influx = Endpoint(lambda request: lines.extend(request.body.decode().splitlines()) or 204)
+        self.addCleanup(influx.close)
+        server, = self.make("stream|from().groupBy('host')|stateCount(lambda: TRUE).as('n')|influxDBOut().cluster('out').flushInterval(1h)",
+                            f'[task]\nsnapshot-interval = "20ms"\n[[influxdb]]\nenabled = true\nname = "out"\nurls = ["{influx.url}"]\n'
+                            'disable-subscriptions = true\ncompression = "none"\n', names=('serverA',))
+        self.write(['m,host=unsent v=1 1'])
+        checkpoint, until = server.folder / 'data/checkpoints/t.checkpoint', time.monotonic() + 30
+        while not (checkpoint.exists() and b'unsent' in checkpoint.read_bytes()):
+            self.assertLess(time.monotonic(), until)
+            time.sleep(0.002)
+        self.kill_all()
+        self.start_all()
+        wait_for('the point', lambda: 'm,host=unsent n=1i,v=1 1000000000' in lines)
+
     def test_pending_alerts_are_not_raised_again(self):
         """The disk has the events, and not yet the state that they led to."""
         sink = self.sink()

@@ -6,11 +6,9 @@
 #include "net/influxdb/standby.h"
 
 #include <stdatomic.h>
-#include <stdio.h>
 
 #define MARGIN_NS (5000 * KAP_MS) /* for the other member's request, and its report */
 #define REPORT_NS (200 * KAP_MS)
-#define GIVEN_NS KAP_S /* in which a node hands over the points that it had when its state was given */
 #define CALL_NS (1000 * KAP_MS)
 enum { HELD_BYTES = 64 << 20, REPORTED_BYTES = 512 << 10, LATE_MS = 600000 }; /* REPORTED_BYTES: in one message */
 
@@ -24,8 +22,6 @@ struct kap_standby_service {
     pthread_cond_t news;
     struct kap_buf written; /* hashes that the others are to know */
     int64_t late_ns;        /* the longest that one of these waited for InfluxDB */
-    kap_uuid given_to;      /* see kap_standby_service_gave_state() */
-    int64_t given_until_ns;
     bool stopping, members_changed, holds;
 };
 
@@ -40,7 +36,7 @@ static void write_now(void *ctx, const struct kap_influxdb_write *w)
 
 struct round {
     const struct kap_standby_service *s;
-    kap_uuid given_to; /* "": no member has just taken a state */
+    struct kap_str given_to; /* "": no member has just taken a state */
 };
 
 /* Whether no other member is going to write the points of the task. */
@@ -49,7 +45,7 @@ static bool is_left_to_us(void *ctx, struct kap_str task)
     const struct round *r = ctx;
     const struct kap_placement p = kap_cluster_placement(r->s->opts.cluster);
     const char *first = kap_placement_first(&p, task);
-    return !first || kap_cluster_is_self(r->s->opts.cluster, kap_str(first)) || strcmp(first, r->given_to) == 0;
+    return !first || kap_cluster_is_self(r->s->opts.cluster, kap_str(first)) || kap_str_is(r->given_to, first);
 }
 
 /* --- what this member has written --- */
@@ -103,10 +99,8 @@ static void *run(void *arg)
     kap_lock(&s->lock);
     while (!s->stopping) {
         const struct kap_buf written = s->written;
-        struct round round = { s };
-        if (kap_clock_mono(s->opts.clock) < s->given_until_ns)
-            memcpy(round.given_to, s->given_to, sizeof round.given_to);
-        const bool changed = s->members_changed || round.given_to[0];
+        struct round round = { s, KAP_STR("") };
+        const bool changed = s->members_changed;
         const int64_t late_ns = s->late_ns;
         s->late_ns = 0;
         s->written = hashes;
@@ -220,9 +214,5 @@ void kap_standby_service_members_changed(struct kap_standby_service *s)
 
 void kap_standby_service_gave_state(struct kap_standby_service *s, struct kap_str member)
 {
-    kap_lock(&s->lock);
-    snprintf(s->given_to, sizeof s->given_to, "%.*s", KAP_STR_ARG(member));
-    s->given_until_ns = kap_clock_mono(s->opts.clock) + GIVEN_NS;
-    pthread_cond_signal(&s->news);
-    kap_unlock(&s->lock);
+    (void)kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), is_left_to_us, &(struct round){ s, member });
 }

@@ -30,6 +30,21 @@ static enum kap_status order(struct kap_influxdb *db, struct kap_str cluster,
     return KAP_OK;
 }
 
+static void order_all(struct kap_influxdb *db, void (*fn)(struct kap_influxdb_sender *s, void *ctx), void *ctx)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    kap_lock(&db->lock);
+    const size_t n = db->n;
+    struct kap_str *names = KAP_ARENA_ARRAY(arena, struct kap_str, n + 1);
+    for (size_t i = 0; i < n; i++)
+        names[i] = db->senders[i]->settings ? kap_arena_str(arena, kap_str(db->senders[i]->settings->name))
+                                            : KAP_STR("");
+    kap_unlock(&db->lock);
+    for (size_t i = 0; i < n; i++)
+        if (names[i].n)
+            (void)order(db, names[i], fn, ctx, NULL);
+}
+
 static bool is_chosen(const struct kap_influxdb_choice *c, const struct kap_write_place *p)
 {
     return (!c->db.p || kap_str_eq(c->db, kap_sym_str(p->db))) && (!c->rp.p || kap_str_eq(c->rp, kap_sym_str(p->rp)));
@@ -85,16 +100,7 @@ void kap_influxdb_queues(struct kap_influxdb *db, void (*fn)(void *ctx, const st
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct listing l = { .arena = arena };
-    kap_lock(&db->lock);
-    const size_t n = db->n;
-    struct kap_str *names = KAP_ARENA_ARRAY(arena, struct kap_str, n + 1);
-    for (size_t i = 0; i < n; i++)
-        names[i] = db->senders[i]->settings ? kap_arena_str(arena, kap_str(db->senders[i]->settings->name))
-                                            : KAP_STR("");
-    kap_unlock(&db->lock);
-    for (size_t i = 0; i < n; i++)
-        if (names[i].n)
-            (void)order(db, names[i], list_on_thread, &l, NULL);
+    order_all(db, list_on_thread, &l);
     if (l.n)
         qsort(l.v, l.n, sizeof *l.v, by_name);
     for (size_t i = 0; i < l.n; i++)
@@ -183,6 +189,19 @@ enum kap_status kap_influxdb_drop(struct kap_influxdb *db, const struct kap_infl
     KAP_TRY(order(db, c->cluster, drop_on_thread, &d, err));
     *ret_points = d.points;
     return KAP_OK;
+}
+
+/* --- storing --- */
+
+static void store_on_thread(struct kap_influxdb_sender *s, void *unused)
+{
+    for (size_t i = 0; i < s->nplaces && !s->full; i++)
+        (void)kap_write_queue_flush(s->places[i]->queue);
+}
+
+void kap_influxdb_store(struct kap_influxdb *db)
+{
+    order_all(db, store_on_thread, NULL);
 }
 
 /* --- export --- */

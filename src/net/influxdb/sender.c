@@ -242,12 +242,16 @@ static void report_room(struct kap_influxdb *db)
 
 /* --- the thread --- */
 
-static void take_orders(struct kap_influxdb_sender *s, bool does_them)
+static struct kap_influxdb_order *take_orders(struct kap_influxdb_sender *s)
 {
     kap_lock(&s->db->lock);
-    struct kap_influxdb_order *o = s->orders;
-    s->orders = NULL;
+    struct kap_influxdb_order *o = KAP_STEAL(s->orders);
     kap_unlock(&s->db->lock);
+    return o;
+}
+
+static void finish_orders(struct kap_influxdb_sender *s, struct kap_influxdb_order *o, bool does_them)
+{
     while (o) {
         struct kap_influxdb_order *next = o->next; /* it is gone once it is done */
         if (does_them)
@@ -325,9 +329,11 @@ static void *run_sender(void *arg)
     kap_influxdb_load_queues(s);
     for (;;) {
         int running;
+        /* The inbox is taken second, so that each order finds the points that came before it. */
+        struct kap_influxdb_order *orders = take_orders(s);
         if (take_inbox(s))
             hurry(s);
-        take_orders(s, true);
+        finish_orders(s, orders, true);
         const bool soon = kap_influxdb_tick_queues(s, now(), is_taking(s));
         keep_limit(s);
         begin_requests(s, now());
@@ -352,7 +358,7 @@ static void *run_sender(void *arg)
     kap_lock(&s->db->lock);
     s->ended = true;
     kap_unlock(&s->db->lock);
-    take_orders(s, false);
+    finish_orders(s, take_orders(s), false);
     return NULL;
 }
 

@@ -46,6 +46,8 @@ struct state {
     struct target *targets;
     size_t ntargets, cap;
     bool timer, keep_timer;
+    /* After a crash one member replays its input log. The others make no lines until its state is saved, and they take it. */
+    bool is_single;
     struct kap_tag_buf tags;
     struct kap_field_buf fields; /* of the latest point, sorted by key */
     struct column *columns;      /* one for each of them */
@@ -143,6 +145,7 @@ static void hand_over(struct kap_node *n, struct state *s, struct target *t, boo
                                               .last_ns = t->last_ns,
                                               .create = c->create,
                                               .more = more,
+                                              .single = s->is_single,
                                               .receipt = &s->outlet->receipt };
     if (services->influxdb_write(services->ctx, &lines, &err) != KAP_OK) {
         kap_node_count(n, WRITE_ERRORS, 1);
@@ -184,6 +187,16 @@ static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
     else
         s->timer = false;
     hand_over_all(n, s, id == KEEP_TIMER);
+}
+
+/* A task that continues from the saved state does not make the lines again that are still here. */
+static bool prepare_saving(struct kap_node *n, void *state)
+{
+    struct state *s = state;
+    if (kap_node_services(n)->influxdb_keeps)
+        hand_over_all(n, s, true);
+    s->is_single = false;
+    return true;
 }
 
 static struct target *target_of(struct state *s, const struct kap_sym *db, const struct kap_sym *rp)
@@ -228,6 +241,7 @@ static void sort_fields(struct state *s, const struct kap_point *p)
 
 static struct target *write_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
+    s->is_single |= kap_node_is_replaying(n);
     sort_fields(s, p);
     struct kap_point q = kap_point_with(p, &s->fields);
     struct target *t = target_of(s, s->db ? s->db : p->db, s->rp ? s->rp : p->rp);
@@ -344,6 +358,7 @@ static const struct kap_node_run run = {
     .finish = finish,
     .timer = timer,
     .wake = wake,
+    .prepare = prepare_saving,
     .counters = counters,
 };
 

@@ -37,9 +37,14 @@ void *kap_node_first_state(const struct kap_node *n)
     return n->shard->first->nodes[n->gn->index].state;
 }
 
+bool kap_node_is_replaying(const struct kap_node *n)
+{
+    return n->shard->recovery != KAP_RECOVERY_NONE;
+}
+
 bool kap_node_recovers(const struct kap_node *n)
 {
-    return n->shard->recovery != KAP_RECOVERY_NONE || n->shard->first->overlaps;
+    return kap_node_is_replaying(n) || n->shard->first->overlaps;
 }
 
 bool kap_node_has_replicas(const struct kap_node *n)

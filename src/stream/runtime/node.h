@@ -169,8 +169,8 @@ struct kap_node_run {
     /* Snapshot and restore; NULL: the node has no state worth keeping. One blob per group, in a versioned encoding;
      * and one for the node-wide state (g and gs NULL). */
     void (*save)(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out);
-    /* For state that lives outside: begins to fetch it, and says whether it is there. Called again until it is, with
-     * messages worked off in between, then comes save(). What the node lets out meanwhile is in the snapshot. */
+    /* Before a snapshot: a node passes on the outputs that it buffers, or begins to fetch state that lives outside. It is called
+     * until it returns true, with messages in between. What the node emits meanwhile is in the snapshot. */
     bool (*prepare)(struct kap_node *n, void *state);
     enum kap_status (*load)(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                             struct kap_error *err);
@@ -239,7 +239,8 @@ struct kap_str kap_node_task(const struct kap_node *n);     /* task ID */
 struct kap_str kap_node_task_run(const struct kap_node *n); /* enable revision or replay; identity of its events */
 bool kap_node_has_replicas(const struct kap_node *n);       /* other members may run the task too */
 bool kap_node_continues_replica(const struct kap_node *n);  /* the task began with the state of another member */
-bool kap_node_recovers(const struct kap_node *n);           /* the present message was processed before a restart */
+bool kap_node_is_replaying(const struct kap_node *n);       /* the present message is from the input log */
+bool kap_node_recovers(const struct kap_node *n); /* it is, or another replica may have had it before a reload */
 const struct kap_services *kap_node_services(const struct kap_node *n);
 void *kap_node_first_state(const struct kap_node *n); /* its state in the first lane, which outlives the others */
 struct kap_groups *kap_node_groups(const struct kap_node *n);

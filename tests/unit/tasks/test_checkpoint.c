@@ -194,7 +194,7 @@ struct server {
     struct kap_engine *engine;
     struct kap_tasks *tasks;
     int64_t interval_ns;
-    _Atomic bool events_wait, is_waiting; /* see store_events() */
+    _Atomic bool events_wait, is_waiting; /* see store_outputs() */
     pthread_mutex_t lock;
     struct kap_buf seen; /* under the lock: the latest result of httpOut */
 };
@@ -226,7 +226,7 @@ static int64_t mono(void *ctx)
 }
 static const struct kap_clock clock_of_test = { wall, mono, NULL };
 
-static void store_events(void *server)
+static void store_outputs(void *server)
 {
     struct server *s = server;
     while ((s->is_waiting = s->events_wait))
@@ -249,7 +249,7 @@ static void open_tasks(struct server *s)
                                            .engine = s->engine,
                                            .registry = &registry,
                                            .clock = &clock_of_test,
-                                           .store_events = store_events,
+                                           .store_outputs = store_outputs,
                                            .placed_ctx = s,
                                            .checkpoints = dir,
                                            .checkpoint_interval_ns = s->interval_ns };

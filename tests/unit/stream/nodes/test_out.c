@@ -2,6 +2,7 @@
 #include "alerts/notify/httppost.h"
 #include "stream/nodes/script.h"
 #include "base/receipt.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/services.h"
 #include "stream/nodes/sideload.h"
 
@@ -177,6 +178,24 @@ static void influxdb_gets_whole_buffers(void **state)
 }
 
 /* What was handed over is not there yet. */
+/* A member that held them for another one would lose them in a second crash. */
+static void influxdb_points_are_of_one_replica_from_a_recovery_until_the_state_is_saved(void **state)
+{
+    KAP_AUTO_BUF struct kap_buf saved = { 0 };
+    http_status = 204;
+    struct kap_rig *rig = must_open("stream|from()|influxDBOut().database('d').buffer(1)", NULL, NULL);
+    kap_shard_set_recovery(kap_rig_shard(rig), KAP_RECOVERY_MOVED, false);
+    script_write(rig, "m v=1 1\n");
+    assert_true(written.single && written.last_ns == 1);
+    kap_shard_set_recovery(kap_rig_shard(rig), KAP_RECOVERY_NONE, false);
+    script_write(rig, "m v=2 2\n");
+    assert_true(written.single && written.last_ns == 2);
+    kap_rig_save(rig, &saved);
+    script_write(rig, "m v=3 3\n");
+    assert_true(!written.single && written.last_ns == 3);
+    kap_rig_free(rig);
+}
+
 static void influxdb_points_count_when_they_arrive(void **state)
 {
     http_status = 204;
@@ -305,9 +324,13 @@ static int done(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(posts_are_json_and_keep_the_status),     cmocka_unit_test(influxdb_gets_whole_buffers),
-        cmocka_unit_test(influxdb_points_count_when_they_arrive), cmocka_unit_test(loopback_goes_where_it_is_reported),
-        cmocka_unit_test(sideload_reads_files_as_they_are_saved), cmocka_unit_test(sideload_converts_and_reloads),
+        cmocka_unit_test(posts_are_json_and_keep_the_status),
+        cmocka_unit_test(influxdb_gets_whole_buffers),
+        cmocka_unit_test(influxdb_points_are_of_one_replica_from_a_recovery_until_the_state_is_saved),
+        cmocka_unit_test(influxdb_points_count_when_they_arrive),
+        cmocka_unit_test(loopback_goes_where_it_is_reported),
+        cmocka_unit_test(sideload_reads_files_as_they_are_saved),
+        cmocka_unit_test(sideload_converts_and_reloads),
     };
     return cmocka_run_group_tests(tests, NULL, done);
 }
