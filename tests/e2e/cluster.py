@@ -314,6 +314,16 @@ def wait_stored(members):
         wait_for(f'{member.hostname} has stored its alerts', lambda m=member: m.stats('kapacitor_alerts')['outbox_behind'] == 0)
 
 
+def define_on_each(members, prefix, define):
+    """With one replica of each task: calls define(id) until each member runs one of the new tasks. Returns their IDs."""
+    names, owners = [], set()
+    while len(owners) < len(members):
+        names.append(f'{prefix}{len(names)}')
+        define(names[-1])
+        owners.update(wait_for('the task runs', lambda: [m for m in members if names[-1] in m.running()], 30))
+    return names
+
+
 def wait_one_view(members, seconds=30):
     """One member leads and the others have joined it, so they have exchanged what they did apart."""
     def is_one():

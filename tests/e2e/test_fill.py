@@ -18,8 +18,8 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import (SOAK, Cluster, Failed, Member, Sink, free_ports, kill_together, wait_delivered,  # noqa: E402
-                     wait_for, wait_settled, wait_stored)
+from cluster import (SOAK, Cluster, Failed, Member, Sink, define_on_each, free_ports, kill_together,  # noqa: E402
+                     wait_delivered, wait_for, wait_settled, wait_stored)
 from influxdb import InfluxDB, InfluxDBMock  # noqa: E402
 
 NOT_FILLED = 'tasks begin without the past'
@@ -493,7 +493,7 @@ def one_reader(t):
 def unsent(t):
     """After a crash of all, the input log has an alert that was not raised, and InfluxDB its recovery. A follower's event takes a moment
     to reach its topic, so each member has some of the tasks."""
-    now, names, was_killed = int(time.time()), [f'unsent{k}' for k in range(4)], threading.Event()
+    now, was_killed = int(time.time()), threading.Event()
     hanging, sink = Sink(lambda _: was_killed.wait(60)), Sink()
     script = f"""stream|from().measurement('hang')|httpPost('{hanging.url}').timeout(1m)
         stream|from().measurement('unsent')|window().period(10m)|last('v').as('v')
@@ -504,9 +504,7 @@ def unsent(t):
             configure(member, config(t.influx.url))
             member.set_task_redundancy(1)
         cluster.start().join()
-        for name in names:
-            define(members[0], name, script)
-        wait_for('the tasks run', lambda: sum(len(m.running()) for m in members) == len(names), 30)
+        names = define_on_each(members, 'unsent', lambda name: define(members[0], name, script))
         t.influx.write([f'unsent v={v} {now - ago}' for v, ago in ((1, 40), (0, 30), (1, 20))])
         members[0].write(f'unsent v=1 {now - 40}\nunsent v=0 {now - 30}', 'd', precision='s')
         wait_for('an earlier alert has ended', lambda: len(sink.all()) == 2 * len(names), 30)

@@ -15,7 +15,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, kill_together, soak_only, wait_delivered, wait_for, wait_one_view, wait_stored  # noqa: E402
+from cluster import Cluster, Sink, define_on_each, kill_together, soak_only, wait_delivered, wait_for, wait_one_view, wait_stored  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -595,13 +595,12 @@ class Recovery(unittest.TestCase):
         self.expect_count(6, [other])
 
     def test_a_change_of_a_template_loses_no_point_and_no_recovery_on_any_member(self):
-        sink, names = self.sink(), [f'of{k}' for k in range(4)]  # Each member has some of them.
+        sink = self.sink()
         script = ALERT.replace('index .Tags "host"', '.TaskName') % sink.url
         a, b = self.make_with_one_replica(COUNT)
         a.post('/templates', {'id': 'rule', 'script': script})
-        for name in names:
-            a.post('/tasks', {'id': name, 'template-id': 'rule', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled'})
-        wait_for('the tasks run', lambda: len(a.running()) + len(b.running()) == 1 + len(names), 30)
+        task = {'template-id': 'rule', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled'}
+        names = define_on_each(self.members, 'of', lambda name: a.post('/tasks', {'id': name, **task}))
         wait_one_view(self.members)
         for k, member in enumerate((a, a, b, b)):
             member.write(f'm,host=a v=1 {2 * k + 1}', 'd', 'r', 's')
