@@ -110,8 +110,8 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
     return st;
 }
 
-/* A reload keeps the state, so a member without a checkpoint needs the points before it too. The replicas of batch tasks and of a
- * template's tasks seek at each reload, and have a checkpoint then. */
+/* A reload keeps the state, so a member without a checkpoint needs the points before it too. That does not apply to batch tasks and
+ * a template's tasks: their replicas may seek at any reload, and have a checkpoint then. */
 static int64_t state_since(const struct kap_definition *def)
 {
     const bool continues = def->reloading && def->type == KAP_TASK_STREAM && def->template_id.n == 0;

@@ -20,7 +20,7 @@ struct kap_order_options {
     struct kap_alerts *alerts; /* has the replicated log */
     struct kap_engine *engine;
     struct kap_input_log *log; /* NULL: there is none */
-    /* Tasks then make up for all outputs after a crash. Without stored alerts they would repeat those. */
+    /* With stored responses, tasks make all missing outputs after a crash. This needs stored alerts, or they would be sent again. */
     bool stores_responses;
     struct kap_definitions *definitions;
     const struct kap_clock *clock;

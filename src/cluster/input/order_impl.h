@@ -85,7 +85,7 @@ struct kap_order {
 
     /* The loop's own. */
     uint64_t views;
-    bool has_all_responses;   /* since a position that the input log has been told */
+    bool has_all_responses;   /* It has missed no entry since it last called order_store_responses_from(). */
     bool is_closed, is_alone; /* alone: it has no members, but writes from the time when it had */
 
     /* The thread's own. */

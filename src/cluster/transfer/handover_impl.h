@@ -68,7 +68,8 @@ struct kap_handover_stats {
     uint64_t taken, given, from_checkpoint, copies_sent, copies_kept, failed;
 };
 
-enum { HANDOVER_CHANGES = 64 }; /* that may pass while a member waits in one of its own */
+/* A member remembers so many entries for changes. They may arrive while it is still busy with an earlier change. */
+enum { HANDOVER_CHANGES = 64 };
 
 struct kap_handover {
     struct kap_handover_options opts;

@@ -307,7 +307,7 @@ static bool fills_first(const struct kap_handover *h, const struct seeker *s, co
     return kap_rendezvous_before(kap_str(state_ns ? "" : s->id), kap_str(member), kap_str(h->opts.self));
 }
 
-/* Members keep responses in memory, so the one that has run longest has the oldest ones. */
+/* A member has all responses since its start, so the one that has run longest knows the oldest requests. */
 static void note_known_outputs(struct seeker *s, int64_t running_since_ns)
 {
     if (running_since_ns && (!s->outputs_known_ns || running_since_ns < s->outputs_known_ns))

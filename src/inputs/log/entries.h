@@ -6,9 +6,9 @@
  *     file    "kapacitor log 1\n" entry... [summary]
  *     entry   CRC-32C of all that follows (4 bytes), size of the body (4), index (8), term (8), time (8), kind (1), body
  *
- * Numbers are little-endian; signed ones in a body are those of base/data/binary.h. The index of an entry is that of the previous one + 1, and the term names the leader that
- * made it. The summary is an entry of kind 0 and index 0 that is not part of the log. Its body ends with its own size (4 bytes),
- * so it is found from the end of the file.
+ * Numbers are little-endian; signed ones in a body are those of base/data/binary.h. The index of an entry is that of the
+ * previous one + 1, and the term names the leader that made it. The summary is an entry of kind 0 and index 0 that is not part
+ * of the log. Its body ends with its own size (4 bytes), so it is found from the end of the file.
  *
  * The dictionary of names begins anew with each segment. An entry marks that, so a copy of the entries has all that is
  * needed to write the same segments. */

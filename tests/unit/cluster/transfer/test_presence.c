@@ -1,4 +1,4 @@
-/* What a member tells another one that seeks the state of a task. That one begins alone unless it hears of a state. */
+/* The response to a member that asks who has the state of a task. The asking member starts the task alone if nobody has it. */
 #include "cluster/transfer/handover_impl.h"
 
 #include "seeded.h"
