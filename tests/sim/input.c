@@ -307,7 +307,7 @@ static void the_leader_is_cut_off_while_a_third_member_returns(void **state)
 static void a_held_write_does_not_block_its_client(void **state)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
-        struct members *m = cluster_of(seed, 2, MEMBERS_SUBSCRIPTION);
+        struct members *m = cluster_of(seed, 2, MEMBERS_BALANCER);
         members_partition(m, 1);
         members_feed(m, 1, 100 * KAP_MS, 150 * KAP_MS);
         members_run(m, 3 * KAP_S);
