@@ -102,6 +102,19 @@ static void stops(void **state)
     rolling(STOP, 10 * KAP_S, KAP_S);
 }
 
+/* A follower may hear of the hand-over first, and send its writes to a member that does not know yet that it leads. */
+static void the_next_leader_hears_of_the_hand_over_late(void **state)
+{
+    for (int i = 0; i < 20; i++) {
+        struct members *m = balanced(1, 3);
+        members_run(m, 5 * KAP_S + i / 2 * 100 * KAP_MS);
+        const int leader = members_leader(m);
+        members_stall(m, leader, (leader + 1 + i % 2) % 3, 200 * KAP_MS);
+        members_away(m, STOP, leader, 10 * KAP_S);
+        judge(m, "the hand-over is late", KAP_S);
+    }
+}
+
 static void kills(void **state)
 {
     rolling(KILL, 100 * KAP_MS, KAP_S);
@@ -610,6 +623,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         TEST(calm),
         TEST(stops),
+        TEST(the_next_leader_hears_of_the_hand_over_late),
         TEST(kills),
         TEST(pauses),
         TEST(cuts),

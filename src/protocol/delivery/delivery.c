@@ -47,6 +47,7 @@ void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, st
     struct reader r = { .in = bytes };
     switch (part) {
     case PART_LOG_ENTRY: log_on_entry(d, from, bytes); break;
+    case PART_HAND_OVER: log_on_hand_over(d, &r); break;
     case PART_OFFER: lead_on_offer(d, from, &r); break;
     case PART_OLD: {
         const uint64_t serial = get_number(&r);

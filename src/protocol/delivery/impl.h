@@ -508,6 +508,7 @@ enum part {
     PART_CALL_FAILED, /* to the leader */
     PART_READ,        /* asks the member that has made a call for a part of its data */
     PART_DATA,        /* the answer */
+    PART_HAND_OVER,   /* the entry with which a leader has left, from a follower to the next leader */
 };
 
 enum log_kind {
@@ -625,6 +626,7 @@ struct kap_buf *log_begin_entry(struct kap_delivery *d, enum log_kind kind);
 void log_end_entry(struct kap_delivery *d);
 void log_send_after(struct kap_delivery *d, struct peer *to, enum part part, uint64_t index);
 void log_on_entry(struct kap_delivery *d, const struct peer *from, struct kap_str log_entry);
+void log_on_hand_over(struct kap_delivery *d, struct reader *r);
 void log_trim(struct kap_delivery *d, uint64_t upto);
 size_t get_handlers(struct kap_delivery *d, struct reader *r, const char **ret); /* room for HANDLERS_MAX */
 void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const struct report *report);

@@ -299,7 +299,22 @@ static void take_delivered(struct kap_delivery *d, struct reader *r, uint64_t in
                           (enum kap_delivery_verdict)KAP_MIN(verdict, (uint64_t)KAP_DELIVERY_DROPPED), wall_ns);
 }
 
-static void take_view(struct kap_delivery *d, struct reader *r, uint64_t index)
+/* The next leader may get the entry later than this member. It would drop what this member sends it until then, and writes, commands and
+ * responses are sent to each leader only once. So the entry goes ahead of them. */
+static void pass_on_hand_over(struct kap_delivery *d, uint64_t next_leader, struct kap_str entry)
+{
+    struct peer *to = peer_of_process(d, next_leader);
+    if (!to || d->view.role != FOLLOWS || next_leader == d->view.leader)
+        return;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    put_word(&b, d->view.leader);
+    put_number(&b, d->view.number);
+    put_number(&b, d->log.last);
+    kap_buf_add(&b, entry);
+    link_part(to, PART_HAND_OVER, kap_buf_str(&b));
+}
+
+static void take_view(struct kap_delivery *d, struct reader *r, uint64_t index, struct kap_str entry)
 {
     struct view_member members[KAP_MEMBERS_MAX] = { 0 };
     const uint64_t number = get_number(r), n = get_number(r);
@@ -310,8 +325,10 @@ static void take_view(struct kap_delivery *d, struct reader *r, uint64_t index)
         snprintf(members[i].id, sizeof members[i].id, "%.*s", KAP_STR_ARG(id));
         members[i].process = get_word(r);
     }
-    if (!r->bad && join_may_follow(d, number, members, (size_t)n, index))
-        view_set(d, number, members, (size_t)n, index);
+    if (r->bad || !join_may_follow(d, number, members, (size_t)n, index))
+        return;
+    pass_on_hand_over(d, members[0].process, entry);
+    view_set(d, number, members, (size_t)n, index);
 }
 
 static void take_state(struct kap_delivery *d, struct reader *r, uint64_t index)
@@ -370,7 +387,7 @@ static void log_take(struct kap_delivery *d, struct kap_str bytes)
     switch ((enum log_kind)kind.p[0]) {
     case LOG_EVENT: take_event(d, &r, index); break;
     case LOG_DELIVERED: take_delivered(d, &r, index); break;
-    case LOG_VIEW: take_view(d, &r, index); break;
+    case LOG_VIEW: take_view(d, &r, index, bytes); break;
     case LOG_TOPIC: topic_forget(d, r.in, index, false); break;
     case LOG_STATE: take_state(d, &r, index); break;
     case LOG_INPUT: input_on_entry(d, &r); break;
@@ -391,6 +408,14 @@ void log_on_entry(struct kap_delivery *d, const struct peer *from, struct kap_st
     if (is_joining || (d->view.role == FOLLOWS && d->view.leader == from->contact.process) ||
         (d->view.role == CLAIMS && view_has(d, from->contact.process)))
         log_take(d, log_entry);
+}
+
+void log_on_hand_over(struct kap_delivery *d, struct reader *r)
+{
+    const uint64_t leader = get_word(r), number = get_number(r), index = get_number(r);
+    if (!r->bad && d->view.role == FOLLOWS && d->view.leader == leader && d->view.number == number &&
+        index == d->log.last + 1)
+        log_take(d, r->in);
 }
 
 /* ---- life ---- */
