@@ -242,6 +242,37 @@ static void a_replica_calls_itself_when_the_owner_of_large_data_is_gone(void **s
     judge(w, made, KAP_S);
 }
 
+/* The member that was away leads in the end, and its replica goes through all calls, as after a move of the task. */
+static void a_member_that_returns_gets_the_responses_that_it_has_missed(void **state)
+{
+    static const enum fault faults[] = { KILL, PAUSE, DARK };
+    for (size_t i = 0; i < KAP_COUNT(faults); i++) {
+        struct world *w = world_new(1, 2, 0);
+        const int leader = members_leader(w->m);
+        struct replica *late = &w->replicas[1 - leader];
+        late->is_absent = true;
+        members_away(w->m, faults[i], 1 - leader, 10 * KAP_S);
+        members_run(w->m, 5 * KAP_S);
+        members_kill(w->m, leader);
+        *late = (struct replica){ .life = w->m->nodes[1 - leader].life };
+        judge(w, 1, 5 * KAP_S);
+    }
+}
+
+/* The smaller side of a partition has made calls that no other member has made. Then it fails. */
+static void a_member_that_returns_brings_its_responses(void **state)
+{
+    struct world *w = world_new(1, 3, 0);
+    const int caller = (members_leader(w->m) + 1) % 3;
+    for (int i = 0; i < 3; i++)
+        w->replicas[i].is_absent = i != caller;
+    members_away(w->m, PART, caller, 10 * KAP_S);
+    members_run(w->m, 5 * KAP_S);
+    members_kill(w->m, caller);
+    w->replicas[(caller + 1) % 3].is_absent = false;
+    judge(w, 1, 6 * KAP_S);
+}
+
 /* Each fault may repeat the call that is in progress. */
 static void run(uint64_t seed)
 {
@@ -282,6 +313,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_suspended_member_continues_with_the_response_of_its_substitute),
         cmocka_unit_test(a_broken_connection_repeats_no_call),
         cmocka_unit_test(a_replica_calls_itself_when_the_owner_of_large_data_is_gone),
+        cmocka_unit_test(a_member_that_returns_gets_the_responses_that_it_has_missed),
+        cmocka_unit_test(a_member_that_returns_brings_its_responses),
         cmocka_unit_test(random_runs),
     };
     if (argc > 1)

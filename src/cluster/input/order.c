@@ -99,6 +99,7 @@ static void set_has_members(struct kap_order *o, bool has_members, int64_t posit
         kap_engine_end_order(o->opts.engine);
         order_store_responses_from(o, 0);
         o->has_all_responses = false;
+        o->loaded_from_ns = 0;
     }
     order_queue(o, item);
 }
@@ -188,8 +189,8 @@ static void on_entry(void *order, const struct kap_delivery_entry *e)
     struct kap_order *o = order;
     if (!o->first_ns)
         o->first_ns = e->position_ns;
-    if (!o->has_all_responses)
-        order_store_responses_from(o, e->position_ns);
+    if (!o->has_all_responses) /* Each join brings those that it has missed. */
+        order_store_responses_from(o, o->loaded_from_ns ? o->loaded_from_ns : e->position_ns);
     o->has_all_responses = true;
     struct order_item *item = order_item_new(ITEM_ENTRY, e->bytes);
     item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns };
@@ -200,7 +201,6 @@ static void on_step(void *order, enum kap_delivery_step step)
 {
     struct kap_order *o = order;
     const unsigned epoch = ++o->epoch;
-    o->has_all_responses = false;
     note_view(o);
     if (step == KAP_DELIVERY_LEFT)
         return;

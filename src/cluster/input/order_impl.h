@@ -73,19 +73,19 @@ struct kap_order {
     struct kap_delivery *delivery;
 
     _Atomic bool has_members;
-    _Atomic bool refuses;       /* forwarded databases, as this member is being removed */
-    _Atomic bool awaits_older;  /* a member of an older release runs */
-    _Atomic bool wants_tick;    /* a tick is on its way */
-    _Atomic unsigned epoch;     /* counts how often this member has entered or left a view */
-    _Atomic unsigned merged;    /* the epoch in which it has all input of its view */
-    _Atomic int64_t applied_ns; /* the position of the latest entry that the engine was given */
-    _Atomic int64_t first_ns;   /* see kap_handover_feed.first_position */
-    int64_t loaded_from_ns;     /* see kap_handover_feed.loaded_responses */
+    _Atomic bool refuses;           /* forwarded databases, as this member is being removed */
+    _Atomic bool awaits_older;      /* a member of an older release runs */
+    _Atomic bool wants_tick;        /* a tick is on its way */
+    _Atomic unsigned epoch;         /* counts how often this member has entered or left a view */
+    _Atomic unsigned merged;        /* the epoch in which it has all input of its view */
+    _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
+    _Atomic int64_t first_ns;       /* see kap_handover_feed.first_position */
+    _Atomic int64_t loaded_from_ns; /* see kap_handover_feed.loaded_responses */
     _Atomic uint64_t sent, received, repeated, refused, joins, gaps;
 
     /* The loop's own. */
     uint64_t views;
-    bool has_all_responses;   /* It has missed no entry since it last called order_store_responses_from(). */
+    bool has_all_responses;   /* It has told the input log from which position on. */
     bool is_closed, is_alone; /* alone: it has no members, but writes from the time when it had */
 
     /* The thread's own. */

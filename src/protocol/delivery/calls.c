@@ -96,6 +96,12 @@ void calls_on_response(struct kap_delivery *d, struct reader *in)
     (void)take_response(d, in);
 }
 
+void calls_send_response(struct peer *to, const struct response *r)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    link_part(to, PART_RESPONSE, put_response(&b, r));
+}
+
 /* ---- the leader ---- */
 
 static void log_owner(struct kap_delivery *d, struct response *r, uint64_t owner, int64_t most_ns)
@@ -138,12 +144,11 @@ static void on_request(struct kap_delivery *d, struct peer *from, struct reader 
     const int64_t most_ns = get_duration(in);
     if (in->bad || !view_has(d, from->contact.process))
         return;
-    KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct response *r = response_of(d, key);
     if (r->step == AWAITED)
         assign(d, r, from->contact.process, most_ns);
-    else if (r->step == LOGGED) /* The member may have joined after that entry. */
-        link_part(from, PART_RESPONSE, put_response(&b, r));
+    else if (r->step == LOGGED) /* A member that joins is not sent the responses with data. */
+        calls_send_response(from, r);
 }
 
 static void on_made(struct kap_delivery *d, struct reader *in)
@@ -151,6 +156,15 @@ static void on_made(struct kap_delivery *d, struct reader *in)
     const struct response *r = take_response(d, in);
     if (r)
         log_response(d, r);
+}
+
+/* A response of a joining member. Most of them are known. */
+static void on_brought(struct kap_delivery *d, struct reader *in)
+{
+    struct reader key = *in;
+    const struct response *r = responses_find(&d->responses, get_word(&key));
+    if (!r || r->step != LOGGED)
+        on_made(d, in);
 }
 
 /* ---- large data ---- */
@@ -348,6 +362,8 @@ void calls_on_part(struct kap_delivery *d, struct peer *from, enum part part, st
         on_read(d, from, in);
     else if (part == PART_DATA)
         on_data(d, from, in);
+    else if (part == PART_RESPONSE && d->view.role == LEADS)
+        on_brought(d, in);
     else if (part == PART_RESPONSE)
         calls_on_response(d, in);
     else if (d->view.role == LEADS && part == PART_CALL)

@@ -82,7 +82,7 @@ struct link {
 
 /* sends a member the changes that it lacks: the leader to a joining member, and a joining member to the leader */
 struct sync {
-    enum { SYNC_NONE, SYNC_EVENTS, SYNC_RECORDS, SYNC_STATES, SYNC_END } step;
+    enum { SYNC_NONE, SYNC_EVENTS, SYNC_RECORDS, SYNC_STATES, SYNC_RESPONSES, SYNC_END } step;
     bool admits;          /* the leader sends, and adds the member to the view at the end */
     uint64_t since, upto; /* the last log entry that both have; the last one of this member when the sync began */
     const struct pending *event; /* the next one to send */
@@ -503,7 +503,7 @@ enum part {
     PART_WRITE_KNOWN, /* the answer if the log has an equal one */
     PART_EXECUTED,    /* the answer, which follows the log entries that the command has caused */
     PART_CALL,        /* asks the leader to assign an external call to the sender */
-    PART_RESPONSE,    /* the answer if the log has its response */
+    PART_RESPONSE,    /* the answer if the log has its response; also a response that the other member may lack */
     PART_CALL_MADE,   /* the response, to the leader */
     PART_CALL_FAILED, /* to the leader */
     PART_READ,        /* asks the member that has made a call for a part of its data */
@@ -707,6 +707,7 @@ void commands_done(struct kap_delivery *d);
 /* calls.c */
 void calls_on_owner(struct kap_delivery *d, struct reader *in);
 void calls_on_response(struct kap_delivery *d, struct reader *in);
+void calls_send_response(struct peer *to, const struct response *r);
 void calls_on_part(struct kap_delivery *d, struct peer *from, enum part part, struct reader *in);
 void calls_tick(struct kap_delivery *d);
 int64_t calls_deadline(const struct kap_delivery *d);

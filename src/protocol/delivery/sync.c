@@ -1,7 +1,7 @@
 /* Sends a member the changes that it lacks, in parts, as the link has room. The other members continue meanwhile.
  *
  * The leader sends pending events, then the log entries since the sync began, which are followed by new ones as
- * they are written. Between them it sends records and states as they are at that moment. They are never older than
+ * they are written. Between them it sends records, states and responses as they are at that moment. They are never older than
  * the entries before them, so the member has everything after the last part. */
 #include "protocol/delivery/impl.h"
 
@@ -125,6 +125,14 @@ static void next_state(struct kap_delivery *d, struct peer *p)
         send_state(d, p, c);
 }
 
+/* Either side may lead later, and would repeat a request whose response it lacks. A query may be repeated, so rows are not sent. */
+static void next_response(struct kap_delivery *d, struct peer *p)
+{
+    const struct response *r = next_item(&d->responses.by_key, &p->sync);
+    if (r && r->step == LOGGED && r->size == 0)
+        calls_send_response(p, r);
+}
+
 static void send_collected(void *to, struct kap_str item)
 {
     link_part(to, PART_COLLECTED, item);
@@ -152,6 +160,7 @@ static void send_next(struct kap_delivery *d, struct peer *p)
     case SYNC_EVENTS: next_event(d, p); break;
     case SYNC_RECORDS: next_record(d, p); break;
     case SYNC_STATES: next_state(d, p); break;
+    case SYNC_RESPONSES: next_response(d, p); break;
     case SYNC_END: end(d, p); break;
     }
 }
