@@ -134,9 +134,9 @@ static bool await_events(void *ctx)
     return kap_alerts_await_logged(((struct kap_daemon *)ctx)->alerts);
 }
 
-static void gave_state(void *ctx, struct kap_str member)
+static void gave_state(void *ctx, struct kap_str task)
 {
-    kap_standby_service_gave_state(((struct kap_daemon *)ctx)->services.standby, member);
+    kap_standby_service_gave_state(((struct kap_daemon *)ctx)->services.standby, task);
 }
 
 static void before_removal(void *ctx, struct kap_str member)

@@ -22,6 +22,7 @@ BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
 COUNT = "stream|from().measurement('m')|window().periodCount(100000).everyCount(1)|count('v')|httpOut('out')"
 NO_LOG = '[input]\nsize = "0"\n'
+INFLUXDB = '[[influxdb]]\nenabled = true\nname = "out"\nurls = ["%s"]\ndisable-subscriptions = true\ncompression = "none"\n'
 ALERT = """stream|from().measurement('m').groupBy('host')
     |alert().id('{{ index .Tags "host" }}').crit(lambda: "v" > 0).stateChangesOnly().post('%s')"""
 
@@ -228,13 +229,13 @@ class Recovery(unittest.TestCase):
         self.expect_count(6)
         self.assertEqual(len(sink.all()), 6)
 
-    def endpoint_that_hangs(self):
-        """Returns an endpoint whose second response waits for an event, the values that were posted to it, and that event."""
+    def endpoint_that_hangs(self, times=1):
+        """Returns an endpoint whose responses wait for an event so many times after the first one, the values that were posted to it, and that event."""
         posted, was_killed = [], threading.Event()
 
         def receive(request):
             posted.append(json.loads(request.body)['series'][0]['values'][0][1])
-            if len(posted) == 2:
+            if 1 < len(posted) <= 1 + times:
                 was_killed.wait(60)
             return 204
         endpoint = Endpoint(receive)
@@ -281,6 +282,26 @@ class Recovery(unittest.TestCase):
         self.expect_count(3)
         self.assertEqual(self.levels(sink, 1), [('m:nil', 'CRITICAL')])
         self.assertEqual(posted, [1, 2, 2, 3])
+
+    def test_a_crash_of_all_after_a_restart_loses_no_request(self):
+        """A member gets the responses of its downtime when it joins, so its log still shows which requests were made."""
+        endpoint, posted, was_killed = self.endpoint_that_hangs(times=2)
+        owner, other = self.make_with_one_replica(f"stream|from().measurement('m')|httpPost('{endpoint.url}').timeout(60s)")
+        wait_one_view(self.members)
+        self.write(['m v=1 1', 'm v=2 2', 'm v=3 3'], [other])
+        wait_for('two requests', lambda: len(posted) == 2)
+        self.write(['marker v=1 1'], [other])
+        owner.get('/input/schema?db=d')  # waits for the log
+        owner.kill()
+        owner.start(wait=False)
+        wait_for('the second request again', lambda: len(posted) == 3, 30)
+        other.write('marker v=1 2', 'unread', 'r', 's')
+        owner.get('/input/schema?db=d')
+        self.kill_all()
+        was_killed.set()
+        owner.start()
+        wait_for('the last request', lambda: 3 in posted, 30)
+        self.assertEqual(posted, [1, 2, 2, 2, 3])
 
     def test_the_next_member_makes_up_for_a_task_that_was_far_behind(self):
         (endpoint, posted, was_killed), sink = self.endpoint_that_hangs(), self.sink()
@@ -511,8 +532,7 @@ class Recovery(unittest.TestCase):
         influx = Endpoint(lambda request: lines.extend(request.body.decode().splitlines()) or 204)
         self.addCleanup(influx.close)
         server, = self.make("stream|from().groupBy('host')|stateCount(lambda: TRUE).as('n')|influxDBOut().cluster('out').flushInterval(1h)",
-                            f'[task]\nsnapshot-interval = "20ms"\n[[influxdb]]\nenabled = true\nname = "out"\nurls = ["{influx.url}"]\n'
-                            'disable-subscriptions = true\ncompression = "none"\n', names=('serverA',))
+                            '[task]\nsnapshot-interval = "20ms"\n' + INFLUXDB % influx.url, names=('serverA',))
         self.write(['m,host=unsent v=1 1'])
         checkpoint, until = server.folder / 'data/checkpoints/t.checkpoint', time.monotonic() + 30
         while not (checkpoint.exists() and b'unsent' in checkpoint.read_bytes()):
@@ -521,6 +541,23 @@ class Recovery(unittest.TestCase):
         self.kill_all()
         self.start_all()
         wait_for('the point', lambda: 'm,host=unsent n=1i,v=1 1000000000' in lines)
+
+    def test_members_that_are_killed_in_turn_lose_no_points_for_influxdb(self):
+        """A state lacks the lines that wait, so they are stored when it is given. Each task has its own order of members."""
+        lines, names = set(), [f't{n}' for n in range(8)]
+        influx = Endpoint(lambda request: lines.update(request.body.decode().splitlines()) or 204)
+        self.addCleanup(influx.close)
+        members = self.make(COUNT, INFLUXDB % influx.url, names=('serverA', 'serverB', 'serverC'))
+        for name in names:
+            members[0].post('/tasks', {'id': name, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled',
+                                       'script': f"stream|from()|influxDBOut().cluster('out').measurement('{name}').flushInterval(3s)"})
+        for second, member in enumerate(members * 2):
+            wait_for('all run the tasks', lambda: all(m.running() == {'t', *names} for m in members), 30, 0.01)
+            member.write(f'm v=1 {second + 1}', 'd', 'r', 's')
+            member.kill()
+            member.start(wait=False)
+        expected = {f'{name} v=1 {second}000000000' for name in names for second in range(1, 7)}
+        wait_for('all points are written', lambda: lines >= expected, 30)
 
     def test_pending_alerts_are_not_raised_again(self):
         """The disk has the events, and not yet the state that they led to."""

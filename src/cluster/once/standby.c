@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "net/influxdb/queues.h"
 #include "net/influxdb/standby.h"
 
 #include <stdatomic.h>
@@ -34,18 +35,13 @@ static void write_now(void *ctx, const struct kap_influxdb_write *w)
                       kap_kv_i("points", w->points));
 }
 
-struct round {
-    const struct kap_standby_service *s;
-    struct kap_str given_to; /* "": no member has just taken a state */
-};
-
 /* Whether no other member is going to write the points of the task. */
 static bool is_left_to_us(void *ctx, struct kap_str task)
 {
-    const struct round *r = ctx;
-    const struct kap_placement p = kap_cluster_placement(r->s->opts.cluster);
+    const struct kap_standby_service *s = ctx;
+    const struct kap_placement p = kap_cluster_placement(s->opts.cluster);
     const char *first = kap_placement_first(&p, task);
-    return !first || kap_cluster_is_self(r->s->opts.cluster, kap_str(first)) || kap_str_is(r->given_to, first);
+    return !first || kap_cluster_is_self(s->opts.cluster, kap_str(first));
 }
 
 /* --- what this member has written --- */
@@ -99,7 +95,6 @@ static void *run(void *arg)
     kap_lock(&s->lock);
     while (!s->stopping) {
         const struct kap_buf written = s->written;
-        struct round round = { s, KAP_STR("") };
         const bool changed = s->members_changed;
         const int64_t late_ns = s->late_ns;
         s->late_ns = 0;
@@ -110,7 +105,7 @@ static void *run(void *arg)
         report(s, kap_buf_str(&hashes), late_ns);
         kap_buf_reset(&hashes);
         const int64_t next_ns = kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), changed ? is_left_to_us : NULL,
-                                                 &round);
+                                                 s);
         kap_lock(&s->lock);
         s->holds |= next_ns != INT64_MAX; /* something may have come since */
         while (!s->stopping && !s->holds && !s->written.n && !s->members_changed)
@@ -212,7 +207,13 @@ void kap_standby_service_members_changed(struct kap_standby_service *s)
     kap_unlock(&s->lock);
 }
 
-void kap_standby_service_gave_state(struct kap_standby_service *s, struct kap_str member)
+static bool is_task(void *wanted, struct kap_str task)
 {
-    (void)kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), is_left_to_us, &(struct round){ s, member });
+    return kap_str_eq(*(const struct kap_str *)wanted, task);
+}
+
+void kap_standby_service_gave_state(struct kap_standby_service *s, struct kap_str task)
+{
+    (void)kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), is_task, &task);
+    kap_influxdb_store(s->opts.influxdb);
 }

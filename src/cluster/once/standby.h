@@ -26,8 +26,8 @@ void kap_standby_service_free(struct kap_standby_service *s); /* after the Influ
 enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct kap_str task, bool single,
                                           int64_t flush_ns, struct kap_influxdb_write *w, struct kap_error *err);
 void kap_standby_service_members_changed(struct kap_standby_service *s); /* any thread */
-/* A state has no points that wait for InfluxDB. If that member writes for a task, it lacks those that are held here, so they are
- * written at once. Any thread. */
-void kap_standby_service_gave_state(struct kap_standby_service *s, struct kap_str member);
+/* A state lacks the points that wait for InfluxDB, and its taker may soon be the only replica. So those that are held here are
+ * written, and are on disk when this returns. Any thread but the loop's. */
+void kap_standby_service_gave_state(struct kap_standby_service *s, struct kap_str task);
 
 #endif

@@ -52,7 +52,7 @@ struct kap_handover_options {
      * Waits. */
     void (*drain)(void *ctx, bool leaves);
     bool (*await_events)(void *ctx); /* see kap_alerts_await_logged() */
-    void (*gave_state)(void *ctx, struct kap_str member);
+    void (*gave_state)(void *ctx, struct kap_str task);
     void *ctx; /* of these three */
 };
 

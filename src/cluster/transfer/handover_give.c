@@ -186,7 +186,7 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
             return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
         KAP_TRY((points ? begin_points : begin_giving)(h, from, asked, &number, err));
         if (!points)
-            h->opts.gave_state(h->opts.ctx, from);
+            h->opts.gave_state(h->opts.ctx, kap_pb_str(asked->task->id));
     }
     Kap__Rpc__TaskPiece *piece = KAP_ARENA_NEW(arena, Kap__Rpc__TaskPiece);
     *piece = (Kap__Rpc__TaskPiece)KAP__RPC__TASK_PIECE__INIT;

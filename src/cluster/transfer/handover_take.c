@@ -340,6 +340,14 @@ static void compare_checkpoints(struct kap_handover *h, const struct kap_placeme
         there->presence = KAP_TASK_ABSENT;
 }
 
+/* The first member of a task writes its points to InfluxDB. Any other donor would write those that wait a second time. */
+static int worth_as_donor(const struct kap_placement *p, const struct seeker *s, const char *member,
+                          const struct presence *there)
+{
+    const char *first = kap_placement_first(p, kap_str(s->id));
+    return there->presence != KAP_TASK_PRESENT ? 1 : first && strcmp(first, member) == 0 ? 3 : 2;
+}
+
 bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t n, size_t *nheard)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
@@ -370,7 +378,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
             tasks[i]->has_next_donor |= presences[i].starts && presences[i].in_step;
             if (presences[i].presence < KAP_TASK_PRESENT || !presences[i].in_step)
                 continue;
-            const int worth = 1 + (presences[i].presence == KAP_TASK_PRESENT);
+            const int worth = worth_as_donor(&placement, tasks[i], peers[p].id, &presences[i]);
             if (worth <= best[i])
                 continue;
             best[i] = worth;

@@ -28,7 +28,7 @@ void kap_standby_hold(struct kap_standby *s, struct kap_str task, const struct k
  * InfluxDB. As long as reports come soon after that, held points may wait this much longer, so a slow InfluxDB is
  * not sent everything twice. */
 void kap_standby_written(struct kap_standby *s, struct kap_str hashes, int64_t late_ns, int64_t now_ns);
-/* Writes what is due, and all of the tasks for which leads() is true: they are this member's now. Returns when to call it
+/* Writes what is due, and all of the tasks for which leads() is true. Returns when to call it
  * again; INT64_MAX: nothing is held. */
 int64_t kap_standby_tick(struct kap_standby *s, int64_t now_ns, bool (*leads)(void *ctx, struct kap_str task),
                          void *leads_ctx);
