@@ -559,6 +559,27 @@ class Recovery(unittest.TestCase):
         expected = {f'{name} v=1 {second}000000000' for name in names for second in range(1, 7)}
         wait_for('all points are written', lambda: lines >= expected, 30)
 
+    def test_an_unsent_alert_of_another_script_does_not_follow_its_recovery(self):
+        """Each member has run alone, and only the first one with the changed script. Output IDs do not compare across runs."""
+        sink = self.sink()
+        a, b = self.make(ALERT % sink.url)
+        b.kill()
+        sink.status = 503
+        self.assertEqual(a.request('PATCH', '/kapacitor/v1/tasks/t', {'script': '// changed\n' + ALERT % sink.url, 'reload': True})[0], 200)
+        wait_for('it takes writes', lambda: a.write('m,host=a v=1 1\nm,host=only v=1 1', 'd', 'r', 's') is None)
+        wait_for('both are pending', lambda: a.stats('kapacitor_alerts')['pending'] == 2)
+        wait_stored([a])
+        a.kill()
+        sink.status = 200
+        b.start()
+        self.await_task([b])
+        self.write(['m,host=a v=1 1', 'm,host=a v=0 2'], [b])
+        self.levels(sink, 2)
+        a.start()
+        wait_for('the alert that only the first member has', lambda: ('only', 'CRITICAL') in self.levels(sink, 3), 30)
+        wait_delivered(self.members)
+        self.assertEqual([level for host, level in self.levels(sink, 3) if host == 'a'][-1], 'OK')
+
     def test_pending_alerts_are_not_raised_again(self):
         """The disk has the events, and not yet the state that they led to."""
         sink = self.sink()

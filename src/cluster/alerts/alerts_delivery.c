@@ -90,6 +90,17 @@ static void *latest(void *ctx, struct kap_str topic, struct kap_str id)
     return ev;
 }
 
+static bool is_superseded(void *ctx, const struct kap_delivery_event *e)
+{
+    struct kap_event *last = latest(ctx, e->topic, e->id);
+    struct kap_event *ev = last && last->time_ns > e->time_ns ? decode(ctx, e) : NULL;
+    const bool is = ev && kap_str_eq(ev->task, last->task) && kap_str_eq(ev->group, last->group) &&
+                    !kap_str_eq(ev->run, last->run);
+    kap_event_unref(ev);
+    kap_event_unref(last);
+    return is;
+}
+
 static bool is_open(void *ctx, struct kap_str topic, struct kap_str id)
 {
     const struct kap_alerts *a = ctx;
@@ -427,6 +438,7 @@ void alerts_delivery_new(struct kap_alerts *a)
                                         .accept = accept_event,
                                         .latest = latest,
                                         .is_open = is_open,
+                                        .is_superseded = is_superseded,
                                         .accepted_again = accepted_again,
                                         .keeps = keeps,
                                         .succeeds = succeeds,
