@@ -867,8 +867,10 @@ void members_cut(struct members *m, int member, bool dark)
     sim_trace(m->sim, "member %d is %s", member, dark ? "cut off" : "back");
     n->dark = dark;
     strike(m, member); /* after this it reaches the endpoint before others hear it, until its lease ends */
-    if (!dark)
+    if (!dark) {
         n->linked_at = m->sim->now_ns + (int64_t)kap_random_below(&m->random, 2500) * KAP_MS;
+        m->returned_at = m->sim->now_ns;
+    }
     if (n->core)
         n->away_since = dark ? m->sim->now_ns : 0;
 }
