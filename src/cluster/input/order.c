@@ -189,7 +189,7 @@ static void on_entry(void *order, const struct kap_delivery_entry *e)
     struct kap_order *o = order;
     if (!o->first_ns)
         o->first_ns = e->position_ns;
-    if (!o->has_all_responses) /* Each join brings those that it has missed. */
+    if (!o->has_all_responses) /* This is done once, as each join fetches the missed responses. */
         order_store_responses_from(o, o->loaded_from_ns ? o->loaded_from_ns : e->position_ns);
     o->has_all_responses = true;
     struct order_item *item = order_item_new(ITEM_ENTRY, e->bytes);

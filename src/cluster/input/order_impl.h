@@ -85,7 +85,7 @@ struct kap_order {
 
     /* The loop's own. */
     uint64_t views;
-    bool has_all_responses;   /* It has told the input log from which position on. */
+    bool has_all_responses;   /* The input log records a position from which it has all responses. */
     bool is_closed, is_alone; /* alone: it has no members, but writes from the time when it had */
 
     /* The thread's own. */

@@ -16,7 +16,7 @@ struct kap_influxdb_queue {
 };
 /* Each database and policy that was written to. What fn gets is valid for the call. */
 void kap_influxdb_queues(struct kap_influxdb *db, void (*fn)(void *ctx, const struct kap_influxdb_queue *q), void *ctx);
-/* Returns when the points that wait are on disk, as far as their queues have room there. */
+/* Writes the queued points to disk before it returns. It skips queues that are only in memory, or whose disk is full. */
 void kap_influxdb_store(struct kap_influxdb *db);
 
 struct kap_influxdb_choice {
