@@ -121,6 +121,23 @@ static void kills(void **state)
     rolling(KILL, 8 * KAP_S, KAP_S);
 }
 
+/* Its machine sends them again after it was killed, as they were lost on the way. */
+static void late_messages_of_a_killed_leader_end_no_view(void **state)
+{
+    struct members *m = balanced(1, 3);
+    members_run(m, 3 * KAP_S);
+    const int leader = members_leader(m);
+    for (int i = 1; i < 3; i++)
+        members_stall(m, leader, (leader + i) % 3, KAP_S);
+    members_run(m, 200 * KAP_MS);
+    members_kill(m, leader);
+    members_run(m, 500 * KAP_MS);
+    const uint64_t views = members_stats(m, members_leader(m)).views;
+    members_run(m, 5 * KAP_S);
+    assert_int_equal(members_stats(m, members_leader(m)).views, views);
+    judge(m, "late messages of a killed leader", 0);
+}
+
 static void pauses(void **state)
 {
     rolling(PAUSE, KAP_S, 7 * KAP_S);
@@ -625,6 +642,7 @@ int main(int argc, char **argv)
         TEST(stops),
         TEST(the_next_leader_hears_of_the_hand_over_late),
         TEST(kills),
+        TEST(late_messages_of_a_killed_leader_end_no_view),
         TEST(pauses),
         TEST(cuts),
         TEST(one_after_the_other),
