@@ -91,6 +91,7 @@ unit_tests = {
         'line',
         'packed',
         'remote_write',
+        'selection',
     ],
     'client': [
         'flags',

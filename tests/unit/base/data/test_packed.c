@@ -85,6 +85,50 @@ TEST(another_member_gets_the_same_points)
     member_done(&there);
 }
 
+/* Appends the lines of measurement m1, and sets *ret_others to the number of the others. */
+static void add_lines_of_m1(struct kap_str lines, struct kap_buf *to, size_t *ret_others)
+{
+    *ret_others = 0;
+    for (const char *p = lines.p, *end; p < lines.p + lines.n; p = end) {
+        end = strchr(p, '\n') + 1;
+        if (p[1] == '1')
+            kap_buf_addn(to, p, (size_t)(end - p));
+        else
+            ++*ret_others;
+    }
+}
+
+TEST(a_copy_of_several_bodies_has_the_selected_points_in_their_order)
+{
+    struct member here = member_new(), there = member_new();
+    KAP_AUTO_BUF struct kap_buf selection = { 0 };
+    struct kap_random r;
+    kap_random_seed(&r, 2);
+    kap_selection_add(&selection, KAP_STR("db"), KAP_STR("m1"));
+    kap_selection_finish(&selection);
+    const struct kap_selector selector = kap_selector_of(kap_buf_str(&selection), KAP_STR("db"));
+    for (int run = 0; run < 50; run++) {
+        KAP_AUTO_BUF struct kap_buf expected = { 0 };
+        KAP_AUTO_BUF struct kap_buf copied = { 0 };
+        KAP_AUTO_BUF struct kap_buf received = { 0 };
+        struct kap_packed_copy copy = { 0 };
+        for (int body = 0; body <= run % 3; body++) {
+            KAP_AUTO_BUF struct kap_buf lines = { 0 };
+            KAP_AUTO_BUF struct kap_buf packed = { 0 };
+            size_t others;
+            for (uint64_t n = 50 + kap_random_below(&r, 1000); n > 0; n--)
+                add_random_line(&r, &lines);
+            add_lines_of_m1(kap_buf_str(&lines), &expected, &others);
+            pack(&here, kap_buf_str(&lines), &packed);
+            assert_int_equal(kap_packed_copy(&copy, &selector, kap_buf_str(&packed), &copied), others);
+        }
+        assert_int_equal(unpack(&there, kap_buf_str(&copied), &received), KAP_OK);
+        assert_string_equal(received.p, expected.p);
+    }
+    member_done(&here);
+    member_done(&there);
+}
+
 /* Members of later releases must read these bytes. */
 TEST(the_format_is_fixed)
 {
@@ -144,6 +188,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(another_member_gets_the_same_points),
+        cmocka_unit_test(a_copy_of_several_bodies_has_the_selected_points_in_their_order),
         cmocka_unit_test(the_format_is_fixed),
         cmocka_unit_test(nothing_of_a_damaged_body_counts),
         cmocka_unit_test(a_damaged_number_is_found_among_usual_points),
