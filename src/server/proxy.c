@@ -2,6 +2,7 @@
 
 #include "api/v1/ask.h"
 #include "api/v1/peer_call.h"
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/pool.h"
 #include "base/random.h"
@@ -11,7 +12,8 @@
 
 #include <stdlib.h>
 
-#define CALL_NS (10 * INT64_C(1000000000))
+#define CALL_NS (10 * KAP_S)
+#define AGAIN_NS (20 * KAP_MS) /* until a piece is sent again whose client was not ready for it */
 enum { STREAMS_MAX = 64, WAITING_BYTES = 1 << 20 };
 
 struct followed { /* a stream of another member, for a client here */
@@ -116,13 +118,15 @@ static enum kap_status on_piece(void *ctx, struct kap_str from, const Kap__Rpc__
     struct followed *f = piece ? find_followed(p, piece->stream, from) : NULL;
     const bool room = f && f->waiting.n - f->sent < WAITING_BYTES;
     if (room)
-        kap_buf_add(&f->waiting, kap_pb_str(piece->data)); /* a client that is too slow misses some */
+        kap_buf_add(&f->waiting, kap_pb_str(piece->data));
     if (f) {
         f->ended = f->ended || piece->last;
         kap_stream_wake(f->rq);
     }
     kap_unlock(&p->lock);
-    return f ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the reader has closed the connection");
+    if (!f)
+        return kap_fail(err, KAP_ENOTFOUND, "the reader has closed the connection");
+    return room ? KAP_OK : kap_fail(err, KAP_ELIMIT, "the reader is behind");
 }
 
 void kap_proxy_members_changed(struct kap_proxy *p)
@@ -261,7 +265,7 @@ void kap_proxy_api(struct kap_proxy *p, struct kap_api_peers *ret)
 
 /* --- the side that answers --- */
 
-static bool send_piece(struct given *g, struct kap_str data, bool last)
+static enum kap_status send_piece(struct given *g, struct kap_str data, bool last)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     Kap__Rpc__HttpPiece piece = KAP__RPC__HTTP_PIECE__INIT;
@@ -272,19 +276,23 @@ static bool send_piece(struct given *g, struct kap_str data, bool last)
     piece.stream = g->number;
     piece.data = kap_pb(data);
     piece.last = last;
-    if (kap_peers_call(g->p->peers, g->to, &call, CALL_NS, &answer, &err) != KAP_OK)
-        return false;
+    KAP_TRY(kap_peers_call(g->p->peers, g->to, &call, CALL_NS, &answer, &err));
     kap__rpc__peer_answer__free_unpacked(answer, NULL);
-    return true;
+    return KAP_OK;
 }
 
+/* It waits for a slow client, as the result of a backtest is of no use with a gap. */
 static bool give_piece(void *ctx, struct kap_str data)
 {
     struct given *g = ctx;
-    kap_lock(&g->p->lock);
-    const bool go_on = !g->p->stopping;
-    kap_unlock(&g->p->lock);
-    return go_on && send_piece(g, data, false);
+    for (;; kap_sleep(AGAIN_NS)) {
+        kap_lock(&g->p->lock);
+        const bool go_on = !g->p->stopping;
+        kap_unlock(&g->p->lock);
+        const enum kap_status st = go_on ? send_piece(g, data, false) : KAP_ESTATE;
+        if (st != KAP_ELIMIT)
+            return st == KAP_OK;
+    }
 }
 
 static void give_up(struct given *g)
