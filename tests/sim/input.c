@@ -530,6 +530,43 @@ static void subscribed(void **state)
     }
 }
 
+/* ---- members that ask for only some measurements ---- */
+
+/* The leader's last entries reach only some members, and the next leader may have only a part of them. */
+static struct members_input_verdict kill_the_leader_of_selecting_members(uint64_t seed)
+{
+    const struct members_options o = {
+        .members = 5, .feed = MEMBERS_BALANCER, .gone_ns = 100 * KAP_MS, .selects = true
+    };
+    struct members *m = members_new(seed, &o);
+    struct kap_random *random = members_random(m);
+    members_sim(m)->only = getenv("KAP_ONLY");
+    members_sim(m)->silent = !members_sim(m)->only;
+    members_run(m, 8 * KAP_S);
+    members_feed(m, SOURCES, 200 * KAP_MS, KAP_HOUR);
+    for (int round = 0; round < 5; round++) {
+        members_run(m, 3 * KAP_S + (int64_t)kap_random_below(random, KAP_S));
+        const int leader = members_leader(m);
+        for (int i = 0; i < o.members; i++)
+            if (i != leader && kap_random_below(random, 3))
+                members_stall(m, leader, i, KAP_S);
+        members_run(m, (int64_t)kap_random_below(random, 300 * KAP_MS));
+        members_away(m, KILL, leader, 2 * KAP_S);
+    }
+    return judge(m, "the leader of selecting members is killed", 0);
+}
+
+static void partial_entries_lose_no_point(void **state)
+{
+    int fetched = 0, unfetched = 0;
+    for (uint64_t seed = 1; seed <= seeds(20); seed++) {
+        const struct members_input_verdict v = kill_the_leader_of_selecting_members(seed);
+        fetched += v.fetched;
+        unfetched += v.unfetched;
+    }
+    assert_true(fetched > 0 && unfetched > 0);
+}
+
 /* ---- the clock ---- */
 
 /* Each member leads in its turn. The cluster's clock follows a new leader's gradually. */
@@ -669,6 +706,7 @@ int main(int argc, char **argv)
         TEST(each_member_answers_at_once),
         TEST(kept_and_sent_again),
         TEST(subscribed),
+        TEST(partial_entries_lose_no_point),
         TEST(clocks_differ),
         TEST(a_full_reader_slows_the_writes),
         TEST(a_stuck_reader_does_not_stop_the_others),

@@ -167,14 +167,15 @@ static bool is_set_aside(const struct kap_work *entry)
     return true;
 }
 
-void order_apply(struct kap_order *o, struct kap_str bytes, const struct kap_entry_time *at)
+void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, const struct kap_entry_time *at)
 {
     const int64_t run_ns = order_read_change(bytes);
-    const struct kap_work entry = order_work_on(bytes);
+    const struct kap_work entry = order_work_on(bytes, digest);
     KAP_WORK_ON(work, entry.kind, { entry.parts[0] }, entry.version);
     struct kap_input *in = run_ns || is_set_aside(&work) ? NULL : parse(o, bytes);
     if (in)
         await_room(o, in);
+    order_use_learned(o);
     kap_lock(&o->known_lock);
     if (in)
         remove_known(o, kap_input_points(in), at->position_ns);
@@ -200,7 +201,7 @@ static void process(struct kap_order *o, struct order_item *item)
         if (o->merge.is_due)
             order_begin_merge(o, &item->at);
         if (!o->merge.is_abandoned)
-            order_apply(o, kap_strn(item->bytes, item->n), &item->at);
+            order_apply(o, order_points_of(o, item), item->digest, &item->at);
         break;
     case ITEM_ANSWER: order_answer(o, item->committed, true); break;
     case ITEM_BEGAN:

@@ -5,7 +5,9 @@ sources += files(
     'known.c',
     'merge.c',
     'order.c',
+    'requests.c',
     'responses.c',
+    'selection.c',
     'streams.c',
     'writes.c',
 )

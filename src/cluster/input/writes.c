@@ -28,11 +28,9 @@ static void put_head(struct kap_buf *out, unsigned flags, const struct kap_write
     out->n = (size_t)(kap_put_i64(to, w->now_ns) - out->p);
 }
 
-void order_put_points(struct kap_buf *out, const struct kap_line_batch *b)
+void order_put_source(struct kap_buf *out, const struct kap_source *source)
 {
-    const struct kap_source *source = b->points[0].series->family->source;
     put_head(out, ORDER_PACKED, &(struct kap_write){ .db = kap_sym_str(source->db), .rp = kap_sym_str(source->rp) });
-    kap_packed_write(b, out);
 }
 
 bool order_read_write(struct kap_str bytes, struct kap_write *ret)
@@ -50,11 +48,10 @@ bool order_read_write(struct kap_str bytes, struct kap_write *ret)
     return !in.bad;
 }
 
-struct kap_work order_work_on(struct kap_str bytes)
+struct kap_work order_work_on(struct kap_str bytes, uint64_t digest)
 {
     struct kap_write w;
-    return (
-        struct kap_work){ KAP_WORK_ENTRY, { order_read_write(bytes, &w) ? w.db : KAP_STR("") }, kap_str_hash(bytes) };
+    return (struct kap_work){ KAP_WORK_ENTRY, { order_read_write(bytes, &w) ? w.db : KAP_STR("") }, digest };
 }
 
 /* ---- on the way to the loop ---- */
@@ -158,7 +155,8 @@ static struct order_write *take_points(struct kap_line_batch *rest, size_t *poin
     struct kap_line_batch part = *rest;
     for (part.n = KAP_MIN(rest->n, *points);; *points = part.n /= 2) {
         kap_buf_reset(&w->bytes);
-        order_put_points(&w->bytes, &part);
+        order_put_source(&w->bytes, part.points[0].series->family->source);
+        kap_packed_write(&part, &w->bytes);
         if (w->bytes.n <= ENTRY_BYTES || part.n == 1)
             break;
     }
@@ -184,8 +182,8 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
         struct order_write *w = *end = take_points(&rest, &points);
         w->w = *how;
-        const struct kap_work work = order_work_on(kap_buf_str(&w->bytes));
-        w->w.digest = work.version;
+        w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
+        const struct kap_work work = order_work_on(kap_buf_str(&w->bytes), w->w.digest);
         w->client = c;
         c->left++;
         if (kap_is_quarantined(&work)) /* A client that repeated it would never get to its later points. */

@@ -426,8 +426,11 @@ static void *drive(void *arg)
         if (h->seekers)
             handover_seek(h);
         see_to_clients(h, alone);
-        if (!leaves(h) && !alone)
+        const bool stays = !leaves(h);
+        if (stays && !alone)
             (void)release(h, true, false);
+        if (stays)
+            handover_see_to_selection(h);
         renew_copies(h);
         handover_give_expire(h, false);
         size_t seeking = 0;
@@ -446,6 +449,7 @@ void kap_handover_members_changed(struct kap_handover *h)
 {
     kap_lock(&h->lock);
     h->changed_ns = handover_now(h);
+    h->member_changes++;
     h->wake = true;
     pthread_cond_broadcast(&h->woken);
     kap_unlock(&h->lock);
@@ -543,6 +547,7 @@ void kap_handover_free(struct kap_handover *h)
         return;
     kap_handover_stop(h);
     kap_holdings_done(&h->held);
+    kap_buf_done(&h->selection.latest);
     kap_mutex_destroy(&h->lock);
     pthread_cond_destroy(&h->woken);
     kap_free(h);

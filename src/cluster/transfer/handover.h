@@ -19,6 +19,7 @@ struct kap_tasks;
 struct kap_engine;
 struct kap_handover;
 struct kap_input_log;
+struct kap_recovery;
 
 /* The input of the cluster (cluster/input/order.h). Any thread. */
 struct kap_handover_feed {
@@ -30,11 +31,20 @@ struct kap_handover_feed {
     /* The responses to all requests for points from this position on were loaded from the input log; 0: none were. */
     int64_t (*loaded_responses)(void *ctx);
     /* Appends the answer to kap_handover_take_input() of another member. */
-    enum kap_status (*give)(void *ctx, struct kap_str to, int64_t apart_ns, struct kap_buf *out, struct kap_error *err);
+    enum kap_status (*give)(void *ctx, struct kap_str to, struct kap_str request, struct kap_buf *out,
+                            struct kap_error *err);
     /* Waits for a moment until the points that tasks have looped back so far are committed. False: they are not. */
     bool (*await_looped)(void *ctx);
     void (*propose_change)(void *ctx, int64_t run_ns); /* an entry for kap_handover_change_is_due() */
     void (*refuse)(void *ctx, bool refuses);           /* clients that can use another member */
+    /* Asks the leader only for these measurements (base/data/selection.h), while kap_engine_readers() has this value.
+     * False: it gets all, as it has asked for all or is the leader. */
+    bool (*select)(void *ctx, struct kap_str selection, uint64_t readers);
+    bool (*knows_all)(void *ctx); /* This member recognises repeated points of all measurements. */
+    /* Fetches the known points for that, if it lacks them. Returns the position after which they apply; 0: none were fetched. */
+    int64_t (*learn)(void *ctx);
+    /* As kap_input_log_read_before(), from a member that has all measurements. NULL: this member's own log is the best there is. */
+    struct kap_recovery *(*recover)(void *ctx, struct kap_str selection, int64_t span_ns, int64_t until_ns);
 };
 
 struct kap_handover_options {
@@ -75,11 +85,11 @@ bool kap_handover_gives(struct kap_handover *h, struct kap_str id);
 void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
                         int64_t position_ns);
 
-/* For a member that has missed input, on the thread that passes entries to the engine. */
-/* Asks a member for what it has up to `position_ns` at least. `apart_ns`: up to there both had the same input. */
+/* Asks a member for input. That one first waits for a moment until it has reached `position_ns`. Any thread but the loop's. */
 enum kap_status kap_handover_take_input(struct kap_handover *h, const char *member, int64_t position_ns,
-                                        int64_t apart_ns, struct kap_buf *ret, struct kap_error *err);
-/* Returns when the tasks that also run on a member that is in step have stopped, and seek. */
+                                        struct kap_str request, struct kap_buf *ret, struct kap_error *err);
+/* Returns when the tasks that also run on a member that is in step have stopped, and seek. On the thread that passes entries to the
+ * engine. */
 void kap_handover_stop_replicas(struct kap_handover *h);
 /* This member has caught up with the input of its view. Any thread. */
 void kap_handover_caught_up(struct kap_handover *h);
@@ -94,6 +104,8 @@ void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member);
 
 /* Another member on which a task runs. Any thread but the loop's. */
 bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, kap_uuid ret_member);
+/* Another member whose input log has all measurements. False: this member's has, or there is no such member. Any thread. */
+bool kap_handover_who_gets_all(struct kap_handover *h, kap_uuid ret_member);
 /* See kap_tasks_options.in_step and .changes. kap_handover_changed() lets the input continue. */
 bool kap_handover_is_in_step(struct kap_handover *h);
 void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns);

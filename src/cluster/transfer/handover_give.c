@@ -167,7 +167,7 @@ static enum kap_status begin_points(struct kap_handover *h, struct kap_str to, c
                                     uint64_t *number, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf points = { .max = HANDOVER_STATE_BYTES };
-    KAP_TRY(h->opts.feed.give(h->opts.feed.ctx, to, asked->apart_ns, &points, err));
+    KAP_TRY(h->opts.feed.give(h->opts.feed.ctx, to, kap_pb_str(asked->data), &points, err));
     return transfer_begin(h, to, KAP_STR(""), &points, (struct transfer_head){ 0 }, number, err);
 }
 

@@ -68,6 +68,13 @@ struct kap_handover_stats {
     uint64_t taken, given, from_checkpoint, copies_sent, copies_kept, failed;
 };
 
+struct handover_selection { /* the thread's own */
+    uint64_t circumstances; /* a hash of members and tasks; 0: this member needs all measurements */
+    int64_t since_ns;       /* when they changed */
+    bool is_made;           /* for these circumstances */
+    struct kap_buf latest;  /* that it has asked for; empty: it has never selected */
+};
+
 /* A member remembers so many entries for changes. They may arrive while it is still busy with an earlier change. */
 enum { HANDOVER_CHANGES = 64 };
 
@@ -80,6 +87,7 @@ struct kap_handover {
     bool outlived;          /* others continued when this member was stopped before this start */
     /* when the states were saved that tasks started with here, by the wall clock; 0: there were none */
     _Atomic int64_t state_ns;
+    struct handover_selection selection;
     pthread_t thread;
     bool running;
     kap_mutex lock; /* of all that follows */
@@ -88,6 +96,7 @@ struct kap_handover {
     bool wake, stopping, leaving;
     int64_t leaving_until_ns;
     int64_t changed_ns;                      /* when the members changed; 0: checkpoints were sent since */
+    uint64_t member_changes;                 /* how often they have changed */
     int64_t refuses_until_ns;                /* clients, as it is being removed; 0: it does not */
     int64_t changed_to_ns[HANDOVER_CHANGES]; /* the runs of the latest entries for changes, as a ring */
     size_t nchanges;
@@ -142,6 +151,11 @@ bool handover_pass(struct kap_handover *h, int64_t ns);
 /* After a start, and after input was missed: handover_missed.c. */
 void handover_recall(struct kap_handover *h);
 void handover_see_to_missed(struct kap_handover *h);
+
+/* handover_selection.c */
+void handover_see_to_selection(struct kap_handover *h);
+/* The past points of the tasks that are held since that position. NULL: this member's own input log is the best there is. */
+struct kap_recovery *handover_recover_unselected(struct kap_handover *h, int64_t held_ns);
 
 void handover_give_serve(struct kap_handover *h);
 /* Drops transfers that were not continued; all of them when `all`. */

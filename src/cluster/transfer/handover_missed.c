@@ -65,11 +65,11 @@ void handover_recall(struct kap_handover *h)
 /* --- after joining a view --- */
 
 enum kap_status kap_handover_take_input(struct kap_handover *h, const char *member, int64_t position_ns,
-                                        int64_t apart_ns, struct kap_buf *ret, struct kap_error *err)
+                                        struct kap_str request, struct kap_buf *ret, struct kap_error *err)
 {
     Kap__Rpc__TaskPiece ask = KAP__RPC__TASK_PIECE__INIT;
     ask.position_ns = position_ns;
-    ask.apart_ns = apart_ns;
+    ask.data = kap_pb(request);
     return handover_take_pieces(h, member, KAP__RPC__PEER_CALL__KIND__INPUT, &ask, ret, err);
 }
 

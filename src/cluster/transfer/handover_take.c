@@ -201,7 +201,9 @@ static void recover_moved(struct kap_handover *h, struct seeker *s)
     const struct kap_handover_options *o = &h->opts;
     if (s->has_recovery || !s->held || s->is_new_run)
         return;
-    struct kap_recovery *recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns, s->held_ns);
+    struct kap_recovery *recovery = handover_recover_unselected(h, s->held_ns);
+    if (!recovery)
+        recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns, s->held_ns);
     for (struct seeker *other = h->seekers; other; other = other->next) {
         if (other->started || other->has_recovery || other->held_ns != s->held_ns || other->is_new_run)
             continue;
@@ -247,7 +249,9 @@ static enum kap_status take_state(struct kap_handover *h, struct seeker *s, stru
     task.graph = s->copy.fingerprint;
     ask.task = &task;
     ask.wants_read = true;
-    ask.position_ns = h->opts.feed.position(h->opts.feed.ctx); /* Later entries are held here. */
+    /* Later entries are held here. This member must leave out the same repeated points of them as the other replica does. */
+    const int64_t known_ns = h->opts.feed.learn(h->opts.feed.ctx);
+    ask.position_ns = KAP_MAX(h->opts.feed.position(h->opts.feed.ctx), known_ns);
     s->state = (struct kap_buf){ .max = HANDOVER_STATE_BYTES };
     KAP_TRY(handover_take_pieces(h, s->donor, KAP__RPC__PEER_CALL__KIND__TAKE, &ask, &s->state, err));
     /* The task compares its first events with those of the log, so this member must have all that the state contains. */

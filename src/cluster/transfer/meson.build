@@ -3,5 +3,6 @@ sources += files(
     'handover_change.c',
     'handover_give.c',
     'handover_missed.c',
+    'handover_selection.c',
     'handover_take.c',
 )

@@ -128,7 +128,7 @@ struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *l
     return all;
 }
 
-static int64_t span_of(int64_t checkpoint_interval_ns)
+int64_t kap_input_log_unsaved_span(int64_t checkpoint_interval_ns)
 {
     return checkpoint_interval_ns > 0 ? checkpoint_interval_ns + MARGIN_NS : 0;
 }
@@ -136,17 +136,19 @@ static int64_t span_of(int64_t checkpoint_interval_ns)
 struct kap_recovery *kap_input_log_read_unsaved(struct kap_input_log *log, struct kap_engine *engine,
                                                 int64_t checkpoint_interval_ns)
 {
-    return recover(log, engine, (struct reading){ span_of(checkpoint_interval_ns), true });
+    return recover(log, engine, (struct reading){ kap_input_log_unsaved_span(checkpoint_interval_ns), true });
 }
 
 struct kap_recovery *kap_input_log_read_last(struct kap_input_log *log, struct kap_engine *engine,
                                              int64_t checkpoint_interval_ns)
 {
-    return recover(log, engine, (struct reading){ span_of(checkpoint_interval_ns), false });
+    return recover(log, engine, (struct reading){ kap_input_log_unsaved_span(checkpoint_interval_ns), false });
 }
 
 struct kap_recovery *kap_input_log_read_before(struct kap_input_log *log, struct kap_engine *engine,
                                                int64_t checkpoint_interval_ns, int64_t until_ns)
 {
-    return recover(log, engine, (struct reading){ .span_ns = span_of(checkpoint_interval_ns), .until_ns = until_ns });
+    return recover(
+        log, engine,
+        (struct reading){ .span_ns = kap_input_log_unsaved_span(checkpoint_interval_ns), .until_ns = until_ns });
 }

@@ -17,6 +17,9 @@ void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engin
 /* Before any input arrives: the responses of this time before the newest entry, `most` at most. */
 struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *log, int64_t span_ns, size_t most);
 
+/* The time whose points a checkpoint may lack. 0: any, as there are no periodic checkpoints. */
+int64_t kap_input_log_unsaved_span(int64_t checkpoint_interval_ns);
+
 /* The next three return NULL if there are no such points, or no log. */
 
 /* Before any input arrives at a single server: the points that the checkpoints of a process that has crashed may lack. */

@@ -10,6 +10,7 @@
  *   join       how a member joins a view
  *   sync       sends a joining member the changes that it lacks
  *   input      the writes of all members, as entries of the log
+ *   selection  the parts of these writes that a follower asks for
  *   calls      calls of replicas to external systems, and their responses, as entries of the log
  *   responses  the table of recent calls
  *   link       numbered messages between two processes
@@ -151,6 +152,11 @@ struct peer_input {
     int64_t found_at;                    /* the last time that it was in our view, or in none */
 };
 
+struct peer_selection { /* on the leader: see kap_delivery_select() */
+    struct kap_buf bytes;
+    uint64_t hash; /* 0: it gets whole writes */
+};
+
 struct peer { /* another member */
     /* as the membership reports it */
     char id[KAP_DELIVERY_ID];
@@ -166,6 +172,7 @@ struct peer { /* another member */
     struct peer_join join;
     struct sync sync;
     struct peer_input input;
+    struct peer_selection selection;
 };
 
 struct view_member { /* of the view */
@@ -377,6 +384,11 @@ struct input {
     struct kap_delivery_write *last_brought; /* meanwhile; NULL: none waits for its answer */
 };
 
+struct selection {
+    struct kap_buf entry; /* the one that the leader is making for a follower */
+    bool has_partial;     /* this member has got such an entry since the leader last changed */
+};
+
 struct proposals {
     struct proposal *first, *last;
     struct proposal *unsent; /* the first one that was not offered; NULL: none */
@@ -457,6 +469,7 @@ struct kap_delivery {
     struct lead lead;
     struct join join;
     struct input input;
+    struct selection selection;
     struct proposals proposals;
     struct pending_events pending;
     struct sources sources;
@@ -509,6 +522,7 @@ enum part {
     PART_READ,        /* asks the member that has made a call for a part of its data */
     PART_DATA,        /* the answer */
     PART_HAND_OVER,   /* the entry with which a leader has left, from a follower to the next leader */
+    PART_SELECT,      /* to the leader: see kap_delivery_select() */
 };
 
 enum log_kind {
@@ -520,7 +534,8 @@ enum log_kind {
     LOG_RECORD,
     LOG_INPUT,
     LOG_CALL,
-    LOG_RESPONSE
+    LOG_RESPONSE,
+    LOG_PARTIAL_INPUT, /* the hash of a selection, then as LOG_INPUT */
 };
 
 /* delivery.c */
@@ -762,9 +777,21 @@ void input_admit(struct kap_delivery *d,
                  int64_t position_ns); /* after a member with input up to there was added to the view */
 void input_forget(struct peer *p);     /* its writes that are not in the log */
 void input_note_status(struct kap_delivery *d, struct peer *p, uint64_t committed); /* after the header of a message */
-void input_on_entry(struct kap_delivery *d, struct reader *r);
+void input_on_entry(struct kap_delivery *d, struct reader *r, uint64_t selection);
+struct kap_str input_write_of(struct reader entry);
+void input_forget_log(
+    struct kap_delivery *d); /* No write counts as logged, so all without an answer are proposed again. */
 void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r);
 void input_on_known(struct kap_delivery *d, const struct peer *from, struct reader *r);
+
+/* selection.c */
+void selection_done(struct kap_delivery *d);
+void selection_begin_view(struct kap_delivery *d, bool has_new_leader);
+void selection_forget(struct peer *p);
+void selection_on_part(struct kap_delivery *d, struct peer *from, struct reader *r);
+void selection_on_entry(struct kap_delivery *d, struct reader *r);
+/* The log entry as that member is to get it. The result is valid until the next call. */
+struct kap_str selection_entry_for(struct kap_delivery *d, const struct peer *to, struct kap_str entry);
 
 /* join.c */
 /* False: we are still joining, and this view does not contain us. */

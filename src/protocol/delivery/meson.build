@@ -14,6 +14,7 @@ sources += files(
     'relay.c',
     'responses.c',
     'route.c',
+    'selection.c',
     'sources.c',
     'sync.c',
     'view.c',

@@ -64,3 +64,20 @@ const char *kap_placement_first(const struct kap_placement *p, struct kap_str ta
     uint32_t order[KAP_MEMBERS_MAX];
     return kap_placement_rank(p, task, order) > 0 ? p->members[order[0]] : NULL;
 }
+
+void kap_placement_rank_for_input(const struct kap_placement *p, uint32_t ret[static KAP_MEMBERS_MAX])
+{
+    (void)kap_placement_rank(p, KAP_STR(""), ret);
+}
+
+bool kap_placement_gets_all(const struct kap_placement *p, struct kap_str member)
+{
+    uint32_t order[KAP_MEMBERS_MAX];
+    if (kap_placement_copies(p) == p->n)
+        return true;
+    kap_placement_rank_for_input(p, order);
+    for (size_t i = KAP_FULL_MEMBERS; i < p->n; i++)
+        if (kap_str_is(member, p->members[order[i]]))
+            return false;
+    return true;
+}

@@ -35,4 +35,9 @@ const char *kap_placement_standby(const struct kap_placement *p, struct kap_str 
 /* The first member that runs the task; it sends the checkpoint. NULL: no member runs it. */
 const char *kap_placement_first(const struct kap_placement *p, struct kap_str task);
 
+/* So many members always get all measurements, and so do all if each runs every task. They are the first ones of this order. */
+enum { KAP_FULL_MEMBERS = 3 };
+void kap_placement_rank_for_input(const struct kap_placement *p, uint32_t ret[static KAP_MEMBERS_MAX]);
+bool kap_placement_gets_all(const struct kap_placement *p, struct kap_str member);
+
 #endif
