@@ -135,6 +135,7 @@ static void late_messages_of_a_killed_leader_end_no_view(void **state)
     const uint64_t views = members_stats(m, members_leader(m)).views;
     members_run(m, 5 * KAP_S);
     assert_int_equal(members_stats(m, members_leader(m)).views, views);
+    members_start(m, leader);
     judge(m, "late messages of a killed leader", 0);
 }
 
