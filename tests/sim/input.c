@@ -167,6 +167,25 @@ static void one_after_the_other(void **state)
     }
 }
 
+/* The sides of a partition have last heard each other at different moments. The first removal must not begin the wait for the next. */
+static void each_silent_member_is_awaited_once(void **state)
+{
+    for (int first = 0; first < 2; first++) {
+        struct members *m = balanced(1, 5);
+        members_run(m, 3 * KAP_S);
+        assert_int_equal(members_leader(m), 0);
+        members_cut(m, first, true);
+        members_run(m, 700 * KAP_MS);
+        members_cut(m, 4, true);
+        members_run(m, 4300 * KAP_MS);
+        assert_int_equal(members_leader(m), !first);
+        assert_int_equal(members_view(m), 3);
+        members_cut(m, first, false);
+        members_cut(m, 4, false);
+        judge(m, "each silent member is awaited once", 0);
+    }
+}
+
 static void one_returns_while_another_starts(void **state)
 {
     for (uint64_t seed = 1; seed <= seeds(8); seed++) {
@@ -684,6 +703,7 @@ int main(int argc, char **argv)
         TEST(pauses),
         TEST(cuts),
         TEST(one_after_the_other),
+        TEST(each_silent_member_is_awaited_once),
         TEST(one_returns_while_another_starts),
         TEST(a_partition_ends_while_one_starts),
         TEST(a_restarted_member_joins_the_leader),

@@ -306,8 +306,10 @@ struct view {
     size_t n;
     uint64_t number, leader; /* outside: the number of the latest view */
     uint64_t leads_from;     /* the view with which this member began to lead */
-    uint64_t follows;     /* the leader whose view was received. A member that only claims the lead accepts no offers */
-    int64_t changed_at;   /* the view, or which other members are heard */
+    uint64_t follows;   /* the leader whose view was received. A member that only claims the lead accepts no offers */
+    int64_t changed_at; /* the view, or which other members are heard */
+    int64_t
+        hears_from; /* since then it could have heard all members of the view: none was added, and it has not paused */
     int64_t rival_at;     /* since when a member of another view is heard; 0: none is heard */
     int64_t better_at;    /* since when there is a stronger view; 0: there is none */
     int64_t paused_until; /* see kap_delivery_pause() */

@@ -40,6 +40,8 @@ void view_set(struct kap_delivery *d, uint64_t number, const struct view_member 
 {
     const uint64_t leader_before = d->view.follows;
     const bool led = d->view.role == LEADS, joins = d->view.role == OUTSIDE;
+    if (joins || n > d->view.n)
+        d->view.hears_from = d->now;
     memmove(d->view.members, members, n * sizeof *members);
     d->view.n = n;
     d->view.number = number;
@@ -142,7 +144,9 @@ static bool is_gone(const struct kap_delivery *d, const struct view_member *s)
             return true;
         if (p->contact.status.leaves && p->contact.status.role == FOLLOWS && d->view.role == LEADS)
             return true; /* it has announced that it leaves */
-        const int64_t word_at = KAP_MAX(p->view.fits_at, d->view.changed_at);
+        /* A member needs time to follow a new view. But the removal of one silent member must not extend the wait for the next. */
+        const int64_t word_at = KAP_MIN(KAP_MAX(p->view.fits_at, d->view.changed_at),
+                                        KAP_MAX(p->contact.heard_at, d->view.hears_from));
         return !p->listed || liveness(d, p) >= KAP_FAILED || kap_liveness_by_time(word_at, d->now) == KAP_SILENT;
     }
     return true;
@@ -542,8 +546,10 @@ static void hand_over(struct kap_delivery *d)
 
 void view_tick(struct kap_delivery *d)
 {
-    if (d->now - d->ticked_at > KAP_S) /* the process was suspended: members of another view may deliver first */
+    if (d->now - d->ticked_at > KAP_S) { /* the process was suspended: members of another view may deliver first */
         d->view.changed_at = KAP_MAX(d->view.changed_at, d->now - KAP_TAKEOVER_NS + 3 * KAP_HEARTBEAT_NS);
+        d->view.hears_from = d->view.changed_at;
+    }
     if (d->view.role != OUTSIDE && has_better(d))
         view_leave(d, "a larger view exists");
     view_look_for_rivals(d);
