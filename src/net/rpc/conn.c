@@ -90,9 +90,10 @@ static void on_closed(uv_handle_t *h)
     conn_release(h->data);
 }
 
-static void peer_dial_later(struct peer *p)
+/* An attempt without any response counts as part of the pause. Otherwise the end of a partition would go unnoticed for both. */
+static void peer_dial_later(struct peer *p, const struct conn *ended)
 {
-    p->dial_at = kap_rpc_now_ns() + p->pause_ns;
+    p->dial_at = (ended->open ? kap_rpc_now_ns() : ended->opened_ns) + p->pause_ns;
     p->pause_ns = KAP_MIN(2 * p->pause_ns, KAP_RPC_DIAL_MAX_NS);
 }
 
@@ -115,12 +116,12 @@ void kap_rpc_conn_close(struct conn *c, bool hard, const char *why)
     struct peer *link = c->link, *dialling = c->dialling;
     if (link && link->link == c) {
         link->link = NULL;
-        peer_dial_later(link);
+        peer_dial_later(link, c);
         net->stats.links--;
     }
     if (dialling && dialling->dialling == c) {
         dialling->dialling = NULL;
-        peer_dial_later(dialling);
+        peer_dial_later(dialling, c);
     }
     uv_close((uv_handle_t *)&c->tcp, on_closed);
     if (c->resolving)
