@@ -126,14 +126,17 @@ void handover_see_to_selection(struct kap_handover *h)
 struct kap_recovery *handover_recover_unselected(struct kap_handover *h, int64_t held_ns)
 {
     KAP_AUTO_BUF struct kap_buf wanted = { 0 };
+    const int64_t span_ns = kap_input_log_unsaved_span(h->opts.checkpoint_interval_ns);
     bool has_all = true;
     if (h->selection.latest.n == 0)
         return NULL;
-    for (const struct seeker *s = h->seekers; s; s = s->next)
-        if (s->has_copy && !s->started && !s->is_new_run && s->held_ns == held_ns)
-            has_all &= add_sources(&wanted, &s->copy, kap_buf_str(&h->selection.latest));
+    for (const struct seeker *s = h->seekers; s; s = s->next) {
+        if (!s->has_copy || s->started || s->is_new_run || s->held_ns != held_ns)
+            continue;
+        has_all &= add_sources(&wanted, &s->copy, kap_buf_str(&h->selection.latest));
+        /* The standby of a new task has asked for its points a moment after they began. */
+        has_all &= span_ns && s->run_ns < held_ns - span_ns;
+    }
     kap_selection_finish(&wanted);
-    return has_all ? NULL
-                   : h->opts.feed.recover(h->opts.feed.ctx, kap_buf_str(&wanted),
-                                          kap_input_log_unsaved_span(h->opts.checkpoint_interval_ns), held_ns);
+    return has_all ? NULL : h->opts.feed.recover(h->opts.feed.ctx, kap_buf_str(&wanted), span_ns, held_ns);
 }
