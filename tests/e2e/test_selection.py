@@ -7,6 +7,7 @@ import http.client
 import itertools
 import json
 import pathlib
+import signal
 import sys
 import threading
 import time
@@ -131,6 +132,24 @@ class Selection(unittest.TestCase):
             writer.join()
         left[0].write(lines(self.measurements, 0, sent[0] + 1))
         self.expect_counts(left, sent[0] + 1)
+
+    def test_no_point_counts_twice_when_a_member_that_has_selected_leads_after_a_restart_of_all(self):
+        self.start(1, 12)
+        last = self.selecting()[0]
+        last.write(lines(self.measurements, 0, 100))
+        others = [m for m in self.members if m is not last]
+        for member in others:
+            member.kill(signal.SIGTERM)
+        self.wait_placed([last])
+        last.write(lines(self.measurements, 100, 101))
+        last.kill(signal.SIGTERM)
+        for member in [last, *others]:
+            member.start(wait=False)
+        wait_for('all members answer', lambda: all(member.answers() for member in self.members))
+        wait_one_view(self.members)
+        self.wait_placed(self.members)
+        last.write(lines(self.measurements, 101, 102))
+        self.expect_counts(self.members, 102)
 
     def test_a_recording_gets_all_measurements_at_once(self):
         self.start(2, 8)

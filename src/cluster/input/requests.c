@@ -75,6 +75,8 @@ static enum kap_status check_request(struct kap_order *o, struct kap_str from, s
                                     .knows_all = o->selection.knows_all };
     if (r->kind == ASK_MERGE)
         r->after_ns = KAP_MAX(ret->apart_ns, ret->position_ns - MISSED_NS);
+    if (!ret->knows_all) /* The caller must not bring these points: the states of tasks may have some that are not known here. */
+        ret->apart_ns = KAP_MAX(ret->apart_ns, o->selection.partial_ns);
     if (r->needs_all && (!ret->knows_all || r->after_ns < o->selection.full_from_ns))
         return kap_fail(err, KAP_ESTATE, "this member has not had all measurements");
     if (r->kind == ASK_POINTS && (!o->opts.log || o->selection.fetching_ns == r->position_ns))
