@@ -105,6 +105,17 @@ static uint64_t hash_circumstances(struct kap_handover *h, const struct kap_plac
     return hash;
 }
 
+/* Clients keep points for a member that is away, and all members have to recognise these when it returns. */
+static bool are_all_in_step(struct kap_handover *h)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t i = 0; i < n; i++)
+        if (!h->opts.feed.in_step(h->opts.feed.ctx, kap_str(peers[i].id)))
+            return false;
+    return true;
+}
+
 void handover_see_to_selection(struct kap_handover *h)
 {
     const struct kap_handover_feed *feed = &h->opts.feed;
@@ -118,7 +129,7 @@ void handover_see_to_selection(struct kap_handover *h)
     } else if (!s->is_made && !feed->knows_all(feed->ctx)) {
         (void)feed->learn(feed->ctx);
     } else if (!s->is_made && readers && !h->seekers && handover_now(h) - s->since_ns >= CALM_NS &&
-               feed->in_step(feed->ctx, KAP_STR(""))) {
+               are_all_in_step(h)) {
         select_now(h, &p, readers);
     }
 }
