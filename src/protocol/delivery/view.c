@@ -489,9 +489,10 @@ static bool has_better(struct kap_delivery *d)
     }
     if (!d->view.better_at)
         d->view.better_at = d->now;
-    /* The last messages of a leader that was killed may arrive late, all at once. A leader that runs sends further ones. */
-    const bool runs = p->contact.heard_at - d->view.better_at >= SURE_NS / 2;
-    return runs && d->now - d->view.better_at >= (d->pending.under_way ? FINISHED_NS : SURE_NS);
+    /* The last messages of a former leader that was killed may arrive late, all at once. One that runs sends further ones. */
+    const bool may_be_dead = p->contact.status.number < d->view.number &&
+                             p->contact.heard_at - d->view.better_at < SURE_NS / 2;
+    return !may_be_dead && d->now - d->view.better_at >= (d->pending.under_way ? FINISHED_NS : SURE_NS);
 }
 
 static void follow(struct kap_delivery *d)
