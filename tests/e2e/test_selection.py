@@ -18,6 +18,7 @@ from cluster import Cluster, Failed, kill_together, wait_for, wait_one_view  # n
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 DBRPS = [{'db': 'machine', 'rp': 'autogen'}]
+COUNT = "stream|from().measurement('{}')|stateCount(lambda: TRUE).as('n')|httpOut('out')"
 START_NS = (int(time.time()) - 3600) * 10**9
 
 
@@ -45,15 +46,10 @@ class Selection(unittest.TestCase):
             member.set_task_redundancy(redundancy)
         wait_one_view(cluster.start().join().members)
         for name in self.tasks:
-            self.define(self.members[0], name, name)
+            self.members[0].post('/tasks', {'id': name, 'dbrps': DBRPS, 'status': 'enabled', 'script': COUNT.format(name)})
         self.wait_placed(self.members)
         self.leader = next(m for m in self.members if m.stats('kapacitor_alerts')['leads'])
         wait_for('a member selects', self.selecting, 30, 0.25)
-
-    @staticmethod
-    def define(member, task, measurement):
-        member.post('/tasks', {'id': task, 'dbrps': DBRPS, 'status': 'enabled',
-                               'script': f"stream|from().measurement('{measurement}')|stateCount(lambda: TRUE).as('n')|httpOut('out')"})
 
     def selecting(self):
         return [m for m in self.members if m.stats('kapacitor_forwarding')['selects']]
@@ -67,6 +63,9 @@ class Selection(unittest.TestCase):
 
     def expect_counts(self, members, count):
         """Each replica has had so many points, and the last one is the newest."""
+        self.expect_rows(members, (count, count - 1))
+
+    def expect_rows(self, members, expected):
         def latest(member, task):
             series = member.get(f'/tasks/{task}/out')['series']
             row = dict(zip(series[0]['columns'], series[0]['values'][0])) if series else {}
@@ -74,11 +73,11 @@ class Selection(unittest.TestCase):
 
         def wrong():
             found = {(m.hostname, task): latest(m, task) for m in members for task in m.running()}
-            return {replica: row for replica, row in found.items() if row != (count, count - 1)}
+            return {replica: row for replica, row in found.items() if row != expected}
         try:
             wait_for('the tasks have all points', lambda: not wrong(), 10, 0.25)
         except Failed:
-            self.fail(f'expected {count} points: {wrong()}')
+            self.fail(f'expected the count and value {expected}: {wrong()}')
 
     def test_a_member_gets_only_its_measurements_and_takes_over_any_task(self):
         self.start(1, 30)
@@ -150,6 +149,30 @@ class Selection(unittest.TestCase):
         self.wait_placed(self.members)
         last.write(lines(self.measurements, 101, 102))
         self.expect_counts(self.members, 102)
+
+    def test_a_task_that_is_changed_to_another_measurement_gets_no_repeated_point(self):
+        self.start(2, 8)
+        self.leader.write(lines(['unread'], 0, 1000))
+        resent, stopping = [0], threading.Event()
+
+        def resend():
+            while not stopping.wait(0.01):
+                self.leader.write(lines(['unread'], resent[0] % 1000, resent[0] % 1000 + 1))
+                resent[0] += 1
+        writer = threading.Thread(target=resend)
+        writer.start()
+        try:
+            for task in self.tasks:
+                script = COUNT.format('unread')
+                self.assertEqual(self.leader.request('PATCH', f'/kapacitor/v1/tasks/{task}', {'script': script, 'reload': True})[0], 200)
+            until = resent[0] + 100
+            wait_for('more points are repeated', lambda: resent[0] > until)
+        finally:
+            stopping.set()
+            writer.join()
+        self.wait_placed(self.members)
+        self.leader.write(lines(['unread'], 1000, 1001))
+        self.expect_rows(self.members, (1, 1000))
 
     def test_a_recording_gets_all_measurements_at_once(self):
         self.start(2, 8)

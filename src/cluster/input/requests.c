@@ -113,7 +113,11 @@ enum kap_status order_give_input(void *order, struct kap_str to, struct kap_str 
     kap_buf_done(&e.all);
     kap_buf_done(&e.last);
     kap_buf_done(&e.part);
-    return KAP_OK;
+    KAP_AUTO_BUF struct kap_buf why = {
+        0
+    }; /* The caller takes an entry that is missing for one with only known points. */
+    return r.kind == ASK_POINTS && kap_input_log_warning(o->opts.log, &why) ? kap_fail(err, KAP_ESTATE, "%s", why.p)
+                                                                            : KAP_OK;
 }
 
 /* ---- the member that asks ---- */

@@ -3,7 +3,7 @@
  *
  *  - the points of a partial entry that was not made for its present tasks. The leader made it before a task started here, or a
  *    new leader has passed on the entry that it got for itself;
- *  - the known points, before it runs the tasks of further measurements with the state of another replica;
+ *  - the known points, when it needs further measurements. Until it has them, it takes the points of whole entries too;
  *  - the past points of a task that has to continue here without one. */
 #include "cluster/input/order_impl.h"
 
@@ -94,8 +94,8 @@ static enum kap_status await_points(struct kap_order *o, const struct order_requ
     return st;
 }
 
-/* Sets *bytes, unless the other member has logged no point of the entry. False: no member has answered. */
-static bool fetch(struct kap_order *o, int64_t position_ns, struct kap_str *bytes)
+/* Sets *ret to the points of the entry that were not known; "": there were none. False: no member has answered. */
+static bool fetch(struct kap_order *o, int64_t position_ns, struct kap_str *ret)
 {
     struct order_selection *s = &o->selection;
     const struct order_request r = { ASK_POINTS, true, position_ns - 1, position_ns, INT64_MAX };
@@ -103,42 +103,73 @@ static bool fetch(struct kap_order *o, int64_t position_ns, struct kap_str *byte
     const bool is_answered = s->fetched.position_ns >= position_ns || await_points(o, &r, &s->fetched) == KAP_OK;
     s->fetching_ns = 0;
     int64_t logged_ns;
-    for (struct kap_str whole; order_next_entry(&s->fetched, position_ns, &logged_ns, &whole);)
+    *ret = KAP_STR("");
+    for (struct kap_str bytes; order_next_entry(&s->fetched, position_ns, &logged_ns, &bytes);)
         if (logged_ns == position_ns)
-            *bytes = whole;
+            *ret = bytes;
     o->fetched += is_answered;
     return is_answered;
+}
+
+static void note_partial(struct order_selection *s, const struct order_item *entry)
+{
+    s->knows_all = false;
+    s->partial_ns = entry->at.position_ns;
+}
+
+static struct kap_str complete_partial(struct kap_order *o, const struct order_item *entry, struct kap_str bytes)
+{
+    struct order_selection *s = &o->selection;
+    struct kap_str whole;
+    kap_lock(&o->lock); /* order_learn() sees this entry, or else this entry sees the reader for which it learns. */
+    const bool is_own = entry->selection == s->hash;
+    const bool is_enough = is_own && s->readers == kap_engine_readers(o->opts.engine);
+    if (is_enough)
+        note_partial(s, entry);
+    kap_unlock(&o->lock);
+    if (is_enough)
+        return bytes;
+    (void)order_select(o, KAP_STR(""), 0);
+    if (fetch(o, entry->at.position_ns, &whole))
+        return whole.n ? whole : bytes;
+    o->gaps++;
+    kap_log_often(KAP_LOG_WARN, "cluster",
+                  "tasks may get some points late, or miss them: no member has all of a write");
+    if (is_own) /* Otherwise no other member has more, so this one must not stop answering them. */
+        note_partial(s, entry);
+    return bytes;
+}
+
+/* This member does not recognise the repeated points of a new reader yet. So another member leaves them out for it. */
+static struct kap_str without_repeated(struct kap_order *o, const struct order_item *entry, struct kap_str bytes)
+{
+    struct order_selection *s = &o->selection;
+    struct kap_write w;
+    struct kap_str unknown;
+    if (bytes.n == 0 || !order_read_write(bytes, &w) || w.body.n == 0 || (w.is_own && !w.is_looped))
+        return bytes; /* An input log does not have these. */
+    kap_lock(&o->lock);
+    const bool has_new_reader = s->hash && s->readers != kap_engine_readers(o->opts.engine);
+    kap_unlock(&o->lock);
+    if (!has_new_reader)
+        return bytes;
+    if (fetch(o, entry->at.position_ns, &unknown))
+        return unknown;
+    kap_lock(&o->lock);
+    s->hash = 0; /* It would slow the tasks down to ask in vain for each entry. */
+    kap_unlock(&o->lock);
+    return bytes;
 }
 
 struct kap_str order_points_of(struct kap_order *o, const struct order_item *entry)
 {
     struct order_selection *s = &o->selection;
-    struct kap_str bytes = kap_strn(entry->bytes, entry->n);
+    const struct kap_str bytes = kap_strn(entry->bytes, entry->n);
     if (s->fetched.position_ns && s->fetched.position_ns < entry->at.position_ns)
         order_response_done(&s->fetched);
-    if (!entry->selection)
-        return bytes;
-    kap_lock(&o->lock); /* order_learn() sees this entry, or else this entry sees the reader for which it learns. */
-    const bool is_own = entry->selection == s->hash,
-               is_enough = is_own && s->readers == kap_engine_readers(o->opts.engine);
-    if (is_enough) {
-        s->knows_all = false;
-        s->partial_ns = entry->at.position_ns;
-    }
-    kap_unlock(&o->lock);
-    if (is_enough)
-        return bytes;
-    (void)order_select(o, KAP_STR(""), 0);
-    if (fetch(o, entry->at.position_ns, &bytes))
-        return bytes;
-    o->gaps++;
-    kap_log_often(KAP_LOG_WARN, "cluster",
-                  "tasks may get some points late, or miss them: no member has all of a write");
-    if (is_own) { /* Otherwise no other member has more, so this one must not stop answering them. */
-        s->knows_all = false;
-        s->partial_ns = entry->at.position_ns;
-    }
-    return bytes;
+    if (entry->selection)
+        return complete_partial(o, entry, bytes);
+    return s->knows_all ? bytes : without_repeated(o, entry, bytes);
 }
 
 /* ---- the known points of all measurements ---- */
