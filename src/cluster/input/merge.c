@@ -97,6 +97,7 @@ void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first)
     struct order_merge *m = &o->merge;
     m->is_due = false;
     o->joins++;
+    o->joined_ns = first->position_ns;
     kap_known_free(KAP_STEAL(m->theirs));
     order_response_done(&o->selection.fetched); /* Its positions may be those of another log. */
     m->theirs = o->known && await_answer(o, first->position_ns, &response) ? kap_known_read(response.known) : NULL;

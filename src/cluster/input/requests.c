@@ -16,6 +16,7 @@ struct entries { /* The input log has a large entry in several parts. A task mus
     struct kap_str selection;
     struct kap_buf all, last, part;
     struct kap_packed_copy copy; /* of `last` */
+    const struct kap_source *source;
     int64_t last_ns;
     bool is_cut; /* The entries after `last_ns` have no room. */
 };
@@ -34,12 +35,14 @@ static bool add_points(void *entries, int64_t position_ns, struct kap_line_batch
 {
     struct entries *e = entries;
     const struct kap_source *source = b->points[0].series->family->source;
-    if (position_ns != e->last_ns) {
+    if (position_ns != e->last_ns ||
+        source != e->source) { /* A converted journal may have several writes of one time. */
         end_entry(e);
         e->is_cut = e->all.n >= ENTRIES_BYTES;
         if (e->is_cut)
             return false;
         e->last_ns = position_ns;
+        e->source = source;
         order_put_source(&e->last, source);
     }
     const struct kap_selector selector = kap_selector_of(e->selection, kap_sym_str(source->db));
@@ -79,11 +82,20 @@ static enum kap_status check_request(struct kap_order *o, struct kap_str from, s
         ret->apart_ns = KAP_MAX(ret->apart_ns, o->selection.partial_ns);
     if (r->needs_all && (!ret->knows_all || r->after_ns < o->selection.full_from_ns))
         return kap_fail(err, KAP_ESTATE, "this member has not had all measurements");
-    if (r->kind == ASK_POINTS && (!o->opts.log || o->selection.fetching_ns == r->position_ns))
+    /* Points that it has missed before it joined may have other positions in its log. */
+    const bool lacks_entry = r->position_ns < o->joined_ns || r->position_ns == o->selection.fetching_ns;
+    if (r->kind == ASK_POINTS && (!o->opts.log || lacks_entry))
         return kap_fail(err, KAP_ESTATE, "this member lacks these points too");
     if (ret->position_ns < r->position_ns)
         return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
     return KAP_OK;
+}
+
+/* The caller takes an entry that is missing for one with only known points. */
+static enum kap_status check_log(struct kap_order *o, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf why = { 0 };
+    return kap_input_log_warning(o->opts.log, &why) ? kap_fail(err, KAP_ESTATE, "%s", why.p) : KAP_OK;
 }
 
 enum kap_status order_give_input(void *order, struct kap_str to, struct kap_str request, struct kap_buf *out,
@@ -113,11 +125,7 @@ enum kap_status order_give_input(void *order, struct kap_str to, struct kap_str 
     kap_buf_done(&e.all);
     kap_buf_done(&e.last);
     kap_buf_done(&e.part);
-    KAP_AUTO_BUF struct kap_buf why = {
-        0
-    }; /* The caller takes an entry that is missing for one with only known points. */
-    return r.kind == ASK_POINTS && kap_input_log_warning(o->opts.log, &why) ? kap_fail(err, KAP_ESTATE, "%s", why.p)
-                                                                            : KAP_OK;
+    return r.kind == ASK_POINTS ? check_log(o, err) : KAP_OK;
 }
 
 /* ---- the member that asks ---- */

@@ -83,15 +83,18 @@ void order_recall_selection(struct kap_order *o, const struct kap_peer *peers, s
 
 /* ---- partial entries, on the thread that reads the entries ---- */
 
-static enum kap_status await_points(struct kap_order *o, const struct order_request *r, struct order_response *ret)
+static bool await_points(struct kap_order *o, const struct order_request *r, struct order_response *ret)
 {
     const int64_t until_ns = kap_clock_mono(o->opts.clock) + BEHIND_NS;
-    const unsigned epoch = o->epoch;
-    enum kap_status st = order_ask_view(o, r, ret);
-    while (st == KAP_ETIMEOUT && kap_clock_mono(o->opts.clock) < until_ns && o->epoch == epoch &&
-           order_pause(o, AGAIN_NS))
-        st = order_ask_view(o, r, ret);
-    return st;
+    while (o->epoch == o->merge.epoch) { /* Otherwise the entry is from a view that this member has left. */
+        const enum kap_status st = order_ask_view(o, r, ret);
+        if (st == KAP_OK && o->epoch == o->merge.epoch)
+            return true;
+        if (st != KAP_ETIMEOUT || kap_clock_mono(o->opts.clock) > until_ns || !order_pause(o, AGAIN_NS))
+            break;
+    }
+    order_response_done(ret);
+    return false;
 }
 
 /* Sets *ret to the points of the entry that were not known; "": there were none. False: no member has answered. */
@@ -100,7 +103,7 @@ static bool fetch(struct kap_order *o, int64_t position_ns, struct kap_str *ret)
     struct order_selection *s = &o->selection;
     const struct order_request r = { ASK_POINTS, true, position_ns - 1, position_ns, INT64_MAX };
     s->fetching_ns = position_ns;
-    const bool is_answered = s->fetched.position_ns >= position_ns || await_points(o, &r, &s->fetched) == KAP_OK;
+    const bool is_answered = s->fetched.position_ns >= position_ns || await_points(o, &r, &s->fetched);
     s->fetching_ns = 0;
     int64_t logged_ns;
     *ret = KAP_STR("");
