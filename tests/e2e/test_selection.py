@@ -34,6 +34,7 @@ def received(member):
 
 class Selection(unittest.TestCase):
     maxDiff = None
+    tests_per_part = 2
 
     def start(self, redundancy, tasks):
         """Five members, with one task for each measurement except `unread`. Returns when those that may select have done so."""
@@ -82,7 +83,8 @@ class Selection(unittest.TestCase):
     def test_a_member_gets_only_its_measurements_and_takes_over_any_task(self):
         self.start(1, 30)
         member = self.selecting()[0]
-        for n, to in enumerate(self.members):
+        others = [m for m in self.members if m is not member]
+        for n, to in enumerate([member, *others]):  # Its own write reaches the leader after its selection.
             to.write(lines(self.measurements, 500 * n, 500 * n + 500))
         self.expect_counts(self.members, 2500)
         got = received(member)
@@ -100,7 +102,7 @@ class Selection(unittest.TestCase):
         self.assertIn('"unread"', json.dumps(member.get('/input/schema')))
         self.assertIn('"unread"', json.dumps(member.get('/data')))
 
-        left = [member, next(m for m in full if m is not self.leader)]
+        left = [member, self.leader]
         kill_together([m for m in self.members if m not in left])
         self.wait_placed(left)
         member.write(lines(self.measurements, 2400, 2501))
@@ -175,7 +177,7 @@ class Selection(unittest.TestCase):
         self.expect_rows(self.members, (1, 1000))
 
     def test_a_recording_gets_all_measurements_at_once(self):
-        self.start(2, 8)
+        self.start(2, 24)
         member = wait_for('a member with a task selects', lambda: next((m for m in self.selecting() if m.running()), None))
         member.post('/recordings/stream', {'id': 'all', 'task': min(member.running()), 'stop': '2100-01-01T00:00:00Z'})
         self.leader.write(lines(self.measurements, 0, 1000))
