@@ -168,6 +168,29 @@ class Replicas(unittest.TestCase):
         self.members[0].write(f'm,host=h v=1 {START + 1}', precision='s')
         self.assertEqual(self.sent(2), [('h', 'CRITICAL'), ('h', 'OK'), ('h', 'CRITICAL')])
 
+    def test_a_point_that_a_member_brings_does_not_undo_a_later_event(self):
+        self.begin("|stateCount(lambda: TRUE).as('n')|httpOut('out')")
+        first, second = self.members
+        first.write(f'm,host=h v=0 {START - 1}', precision='s')
+        first.stop()
+        second.write(f'm,host=h v=1 {START}\nm,host=only v=1 {START}', precision='s')
+        wait_for('its events', lambda: len(self.sink.all()) == 2)
+        second.stop()
+        first.start()
+        for n in range(1, 5):  # It gets data for a longer time, so its tasks continue.
+            first.write(f'm,host=h v={int(n < 4)} {START + n}\nm,host=only v=0 {START - n}', precision='s')
+            time.sleep(1)
+        wait_for('the recovery', lambda: any(d.event['level'] == 'OK' for d in self.sink.all()), 30)
+        second.start()
+        self.await_tasks()
+        first.write(f'm,host=h v=1 {START + 5}\nm,host=only v=0 {START + 5}', precision='s')
+        self.sent(1)
+        events = [(d.event['id'], d.event['level'], d.event['time'][-3:-1]) for d in self.sink.all()]
+        self.assertEqual([e[1:] for e in events if e[0] == 'h'][-2:], [('OK', '24'), ('CRITICAL', '25')], events)
+        self.assertEqual([e[1:] for e in events if e[0] == 'only'][-1], ('OK', '25'), events)
+        series, = (s for s in first.get('/tasks/t/out')['series'] if s['tags']['host'] == 'h')
+        self.assertEqual(series['values'][0][series['columns'].index('n')], 7)
+
 
 if __name__ == '__main__':
     unittest.main(argv=[sys.argv[0], '-v'])

@@ -193,7 +193,7 @@ static void on_entry(void *order, const struct kap_delivery_entry *e)
         order_store_responses_from(o, o->loaded_from_ns ? o->loaded_from_ns : e->position_ns);
     o->has_all_responses = true;
     struct order_item *item = order_item_new(ITEM_ENTRY, e->bytes);
-    item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns };
+    item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns, order_is_brought(e->bytes) };
     item->digest = e->digest;
     item->selection = e->selection;
     order_queue(order, item);

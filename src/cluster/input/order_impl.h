@@ -20,6 +20,7 @@
 
 /* The bytes of an entry are flags, database, policy, the time for lines without one, and the points. */
 enum { ORDER_PACKED = 1 /* else line protocol */, ORDER_OWN = 2, ORDER_LOOPED = 8 /* see struct kap_write */ };
+enum { ORDER_BROUGHT = 16 }; /* see struct kap_entry_time */
 /* With this flag the entry has no points, and its time is the next run of a task: see kap_handover_change_is_due(). */
 enum { ORDER_CHANGE = 4 };
 
@@ -165,6 +166,7 @@ bool order_is_linked(struct kap_order *o, const char *member);
 /* writes.c */
 void order_put_source(struct kap_buf *out, const struct kap_source *source); /* Packed points follow it. */
 bool order_read_write(struct kap_str bytes, struct kap_write *ret);
+bool order_is_brought(struct kap_str bytes);
 struct kap_work order_work_on(struct kap_str bytes, uint64_t digest); /* of an entry */
 const char *order_refusal(void *order, struct kap_str database);
 void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx);

@@ -28,9 +28,20 @@ static void put_head(struct kap_buf *out, unsigned flags, const struct kap_write
     out->n = (size_t)(kap_put_i64(to, w->now_ns) - out->p);
 }
 
+static void put_source(struct kap_buf *out, unsigned flags, const struct kap_source *source)
+{
+    put_head(out, ORDER_PACKED | flags,
+             &(struct kap_write){ .db = kap_sym_str(source->db), .rp = kap_sym_str(source->rp) });
+}
+
 void order_put_source(struct kap_buf *out, const struct kap_source *source)
 {
-    put_head(out, ORDER_PACKED, &(struct kap_write){ .db = kap_sym_str(source->db), .rp = kap_sym_str(source->rp) });
+    put_source(out, 0, source);
+}
+
+bool order_is_brought(struct kap_str bytes)
+{
+    return bytes.n && bytes.p[0] == (ORDER_PACKED | ORDER_BROUGHT);
 }
 
 bool order_read_write(struct kap_str bytes, struct kap_write *ret)
@@ -149,13 +160,13 @@ int64_t order_read_change(struct kap_str bytes)
 /* ---- parsed points ---- */
 
 /* The next entry has the first points of the batch, which loses them. */
-static struct order_write *take_points(struct kap_line_batch *rest, size_t *points)
+static struct order_write *take_points(struct kap_line_batch *rest, unsigned flags, size_t *points)
 {
     struct order_write *w = KAP_NEW(struct order_write);
     struct kap_line_batch part = *rest;
     for (part.n = KAP_MIN(rest->n, *points);; *points = part.n /= 2) {
         kap_buf_reset(&w->bytes);
-        order_put_source(&w->bytes, part.points[0].series->family->source);
+        put_source(&w->bytes, flags, part.points[0].series->family->source);
         kap_packed_write(&part, &w->bytes);
         if (w->bytes.n <= ENTRY_BYTES || part.n == 1)
             break;
@@ -180,7 +191,7 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
     size_t points = b->n;
     *c = (struct order_client){ .done = done, .ctx = ctx };
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
-        struct order_write *w = *end = take_points(&rest, &points);
+        struct order_write *w = *end = take_points(&rest, how->is_brought ? ORDER_BROUGHT : 0, &points);
         w->w = *how;
         w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
         const struct kap_work work = order_work_on(kap_buf_str(&w->bytes), w->w.digest);

@@ -11,8 +11,9 @@ struct held {
     const struct kap_source *source;
     size_t at;
     uint32_t n;
-    uint32_t mark;                 /* the latest one before it */
-    uint32_t name;                 /* hash of the measurement's */
+    uint32_t mark; /* the latest one before it */
+    uint32_t name; /* hash of the measurement's */
+    bool is_brought;
     int64_t position_ns, clock_ns; /* of its entry; 0: it has none */
     uint64_t key;                  /* see stream/runtime/point_set.h */
 };
@@ -86,6 +87,7 @@ static void on_point(void *ctx, const struct kap_point *point)
         .n = (uint32_t)line.n,
         .mark = p->mark,
         .name = name_hash(point->name),
+        .is_brought = p->worker->at.is_brought,
         .position_ns = p->worker->at.position_ns,
         .clock_ns = p->worker->at.clock_ns,
         .key = kap_point_key(point),
@@ -280,12 +282,12 @@ void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_he
             kap_buf_addn(&lines, p->text.p + v->at, v->n);
         }
         const bool ends = i + 1 == p->n || v[1].source != v->source || lines.n >= PIECE_BYTES ||
-                          v[1].clock_ns != v->clock_ns;
+                          v[1].clock_ns != v->clock_ns || v[1].is_brought != v->is_brought;
         if (!ends || lines.n == 0)
             continue;
-        (void)kap_pin_time(v->clock_ns);
+        kap_pin_entry(v->clock_ns, v->is_brought);
         feed_piece(w, t, v->source, kap_buf_str(&lines));
-        (void)kap_pin_time(0);
+        kap_pin_entry(0, false);
         kap_buf_reset(&lines);
     }
 }

@@ -14,6 +14,7 @@ struct kap_entry_time {
     int64_t position_ns; /* increases with each entry, and is its time in the input log */
     int64_t clock_ns;    /* by which timers fire before the entry */
     int64_t ahead_ns;    /* how far the cluster's clock is ahead of this member's monotonic one */
+    bool is_brought;     /* see kap_points_are_brought() */
 };
 
 /* The clock for nodes: the cluster's while the engine is ordered, else that of its options. */

@@ -532,7 +532,7 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
         w->at.clock_ns = 0;
     for (struct kap_task *t = w->counted; t; t = t->next_counted)
         count_at_root(t, b);
-    (void)kap_pin_time(in->at.clock_ns);
+    kap_pin_entry(in->at.clock_ns, in->at.is_brought);
     w->batch = b;
     kap_already_read_expire(w, in->began_ns);
     for (size_t i = 0; i < b->n;) {
@@ -550,7 +550,7 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
     run_lanes(w);
     kap_by_task_run(w);
     w->batch = NULL;
-    (void)kap_pin_time(0);
+    kap_pin_entry(0, false);
     w->logged_ns = KAP_MAX(w->logged_ns, in->logged_ns);
     atomic_fetch_sub(&w->queued_bytes, in->bytes);
     struct kap_engine *e = w->engine;

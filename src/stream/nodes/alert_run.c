@@ -63,6 +63,15 @@ static bool lacks_past(struct kap_node *n, struct state *s, const struct group *
            (s->partial.span_ns && alert_lacks_points(n, s, g, v, end_ns));
 }
 
+/* The other side of a partition has judged this point, and the alert table has kept the later event of this side. Another event
+ * would arrive after that one, and would hide the next change to its level. */
+static bool is_outdated(const struct group *g, const struct kap_point *p)
+{
+    if (g->is == FINE || !kap_points_are_brought())
+        return false;
+    return g->is == RECOVERED ? p->time_ns < g->last_ns : g->alerted->triggered && p->time_ns < g->alerted->last_ns;
+}
+
 static void judge_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                         const struct kap_point *p)
 {
@@ -122,7 +131,7 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
         return;
     if (g->has_others)
         end_others(n, s, g, &sub, p);
-    if (!alert_has_id(n, s, g, &sub, p->time_ns))
+    if (!alert_has_id(n, s, g, &sub, p->time_ns) || is_outdated(g, p))
         return;
     judge_point(n, s, g, &sub, p);
     if (g->has_others)

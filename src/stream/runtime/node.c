@@ -73,6 +73,7 @@ struct kap_groups *kap_node_groups(const struct kap_node *n)
 }
 
 static _Thread_local int64_t pinned_ns;
+static _Thread_local bool are_brought;
 
 int64_t kap_pin_time(int64_t time_ns)
 {
@@ -84,6 +85,17 @@ int64_t kap_pin_time(int64_t time_ns)
 int64_t kap_pinned_time(void)
 {
     return pinned_ns;
+}
+
+void kap_pin_entry(int64_t time_ns, bool is_brought)
+{
+    pinned_ns = time_ns;
+    are_brought = is_brought;
+}
+
+bool kap_points_are_brought(void)
+{
+    return are_brought;
 }
 
 int64_t kap_node_now(const struct kap_node *n)

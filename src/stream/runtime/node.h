@@ -247,6 +247,8 @@ struct kap_groups *kap_node_groups(const struct kap_node *n);
 int64_t kap_node_now(const struct kap_node *n); /* wall clock, ns */
 /* The time of the cluster's entry or timer that this thread processes, which is equal on all replicas. 0: there is none. */
 int64_t kap_pinned_time(void);
+/* A member has had the points of that entry while it was apart from the others, and has brought them afterwards. */
+bool kap_points_are_brought(void);
 /* The time of the entry, timer or query that has caused the present message. It is equal on all replicas, however late they are. */
 int64_t kap_node_input_time(const struct kap_node *n);
 /* Reset when the message that entered the shard has been worked off: for results of one call. */

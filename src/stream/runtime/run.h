@@ -159,7 +159,8 @@ enum kap_status kap_shard_new(struct kap_graph *g, struct kap_str task, const st
 /* A shard with those nodes only for which `per_group` is set, by index, and the groups of `first`, which must outlive it. */
 enum kap_status kap_shard_new_lane(struct kap_shard *first, const bool *per_group, struct kap_shard **ret,
                                    struct kap_error *err);
-int64_t kap_pin_time(int64_t time_ns); /* see kap_pinned_time(); returns the value before */
+int64_t kap_pin_time(int64_t time_ns);                /* see kap_pinned_time(); returns the value before */
+void kap_pin_entry(int64_t time_ns, bool is_brought); /* the same, for points: see kap_points_are_brought() */
 void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, bool is_overtaken); /* and its lanes */
 /* Closes all groups and nodes, children first. NULL is fine. */
 void kap_shard_free(struct kap_shard *s);
