@@ -21,6 +21,7 @@ struct point {
 struct event {
     int point, source, number;
     int64_t time_ns, batch_ns, duration_ns, first_at;
+    int64_t raised_ns; /* the position of its point's entry, at the latest replica that has raised it */
     int32_t level;
     bool tells_changes;
     bool is_false;    /* only a replica has raised it */
@@ -129,7 +130,7 @@ void expect_events(struct members *m, int point); /* of a point that was just ma
 /* A replica of the real tasks. `is_taken`: the state is from another replica. */
 struct tasks *tasks_new(struct node *n, struct kap_str state, bool is_taken);
 void tasks_free(struct tasks *t); /* NULL is fine */
-void tasks_feed(struct tasks *t, int point, enum kap_recovery_phase phase);
+void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase);
 struct kap_str tasks_state(struct tasks *t); /* valid until the simulation ends */
 
 /* ---- members_input.c ---- */

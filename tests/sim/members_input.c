@@ -169,7 +169,7 @@ static void raise_event(struct node *n, int point, int32_t previous)
     *raised = (uint16_t)(point + 1);
 }
 
-static void count(struct node *n, int point, enum kap_recovery_phase phase)
+static void count(struct node *n, int point, int64_t position_ns, enum kap_recovery_phase phase)
 {
     struct members *m = n->m;
     struct replica *r = &n->input->run.replica;
@@ -188,7 +188,7 @@ static void count(struct node *n, int point, enum kap_recovery_phase phase)
     r->sources[p->source].next = (int16_t)KAP_MAX(r->sources[p->source].next, p->number + 1);
     r->sources[p->source].level = (int8_t)p->level;
     if (n->input->run.tasks)
-        tasks_feed(n->input->run.tasks, point, phase);
+        tasks_feed(n->input->run.tasks, point, position_ns, phase);
     else if (p->level != previous || m->options.repeats)
         raise_event(n, point, previous);
 }
@@ -221,7 +221,7 @@ static void apply(struct node *n, const int *points, size_t npoints, int64_t pos
         disk->log[disk->n++] = (struct logged){ position_ns, points[i] };
         disk->last_ns = KAP_MAX(disk->last_ns, position_ns);
         if (!run->seeking.since)
-            count(n, points[i], KAP_RECOVERY_NONE);
+            count(n, points[i], position_ns, KAP_RECOVERY_NONE);
     }
     run->applied_ns = position_ns;
     if (now(n) - run->checkpoint_at >= CHECKPOINT_NS)
@@ -284,7 +284,7 @@ static void begin_replica(struct node *n, const struct replica *state, size_t fr
     in->run.seeking.since = 0;
     for (size_t i = from; i < in->disk.n; i++)
         if (in->disk.log[i].position_ns > after_ns)
-            count(n, in->disk.log[i].point, phase_of(in, i));
+            count(n, in->disk.log[i].point, in->disk.log[i].position_ns, phase_of(in, i));
     save_checkpoint(n);
 }
 

@@ -42,7 +42,9 @@ struct tasks {
     struct members *m;
     struct node *node; /* NULL: the undisturbed server */
     struct kap_rig *rig;
-    int point; /* that is being processed */
+    int point;           /* that is being processed */
+    int64_t position_ns; /* of its entry, which is the time of the nodes */
+    struct kap_clock clock;
 };
 
 struct script {
@@ -102,8 +104,10 @@ static void collect(void *tasks, struct kap_event *ev)
         sim_trace(m->sim, "%d/%d is %s%.*s", m->events[*index].source, m->events[*index].number,
                   t->node ? "WRONG: " : "", KAP_STR_ARG(kap_buf_str(&text)));
     }
-    if (t->node)
-        node_raise(t->node, *index, (int32_t)ev->previous, ev->after_ns);
+    if (!t->node)
+        return;
+    m->events[*index].raised_ns = (int64_t)ev->sequence;
+    node_raise(t->node, *index, (int32_t)ev->previous, ev->after_ns);
 }
 
 static bool restore(void *tasks, const struct kap_alert_of *who, struct kap_event_state *ret)
@@ -111,8 +115,14 @@ static bool restore(void *tasks, const struct kap_alert_of *who, struct kap_even
     const struct tasks *t = tasks;
     const struct event *e = t->node ? node_latest_event(t->node, id_number(who->id)) : NULL;
     if (e)
-        *ret = (struct kap_event_state){ (enum kap_level)e->level, e->time_ns, e->duration_ns };
+        *ret = (struct kap_event_state){ (enum kap_level)e->level, e->time_ns, e->duration_ns, .is_of_run = true,
+                                         .raised_ns = e->raised_ns };
     return e;
+}
+
+static int64_t entry_time(void *tasks)
+{
+    return ((const struct tasks *)tasks)->position_ns;
 }
 
 /* ---- replicas ---- */
@@ -122,7 +132,8 @@ static struct tasks *open_tasks(struct members *m, struct kap_graph *graph, stru
     struct tasks *t = KAP_NEW(struct tasks);
     struct kap_services services = kap_services_none;
     struct kap_error err;
-    *t = (struct tasks){ .m = m, .node = n };
+    *t = (struct tasks){ .m = m, .node = n, .position_ns = SIM_EPOCH_NS, .clock = { entry_time, entry_time, t } };
+    services.clock = &t->clock;
     services.ctx = t;
     services.alert_collect = collect;
     services.alert_restore = restore;
@@ -150,7 +161,7 @@ void tasks_free(struct tasks *t)
     kap_free(t);
 }
 
-void tasks_feed(struct tasks *t, int point, enum kap_recovery_phase phase)
+void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase)
 {
     static const char *const measurements[] = { "cpu", "mem" };
     const struct point *p = &t->m->points[point];
@@ -158,6 +169,7 @@ void tasks_feed(struct tasks *t, int point, enum kap_recovery_phase phase)
     struct kap_error err;
     kap_random_seed(&values, t->m->sim->seed * POINTS + (uint64_t)point);
     t->point = point;
+    t->position_ns = position_ns;
     kap_shard_set_recovery(kap_rig_shard(t->rig), phase, false);
     for (size_t i = 0; i < KAP_COUNT(measurements); i++) {
         char line[64];
@@ -181,7 +193,7 @@ void expect_events(struct members *m, int point)
 {
     const struct point *p = &m->points[point];
     if (m->script)
-        tasks_feed(m->script->undisturbed, point, KAP_RECOVERY_NONE);
+        tasks_feed(m->script->undisturbed, point, SIM_EPOCH_NS + m->sim->now_ns, KAP_RECOVERY_NONE);
     else
         add_event(m, &(struct event){ .point = point,
                                       .source = p->source,
