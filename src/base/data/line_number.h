@@ -199,14 +199,28 @@ KAP_WITH_AVX2 uint64_t kap_line_find_range(const char *p, char least, char most)
     return places;
 }
 
-/* Whether several values among the next 64 characters are digits, perhaps with one point after the first or an i at the end.
- * `starts` has a bit for the first character of each value, and `ends` for the character after it. */
-KAP_WITH_AVX2 bool kap_line_are_numbers(const char *p, uint64_t starts, uint64_t ends)
+/* Whether 20 bits in a row are set. A shorter integer with its i is not out of range. */
+static inline bool kap_line_has_long_value(uint64_t values)
 {
+    values &= values >> 1;
+    values &= values >> 2;
+    values &= values >> 4;
+    values &= values >> 8;
+    return (values & values >> 4) != 0;
+}
+
+/* Whether the characters before the place `stop` are fields whose keys have no escapes, and whose values are digits, perhaps with one
+ * point after the first or an i at the end. `ends` has a bit for the character after each field.
+ * If a field has no '=' or several, the difference includes its end or an '=', which no number has. */
+KAP_WITH_AVX2 bool kap_line_are_plain_fields(const char *p, uint64_t ends, unsigned stop)
+{
+    const uint64_t equals = _bzhi_u64(kap_line_find_range(p, '=', '='), stop), starts = equals << 1;
+    const uint64_t bad_keys = _bzhi_u64(kap_line_find_range(p, '\\', '\\'), stop) | (equals & (ends << 1 | 1));
     const uint64_t values = ends - starts, digits = values & kap_line_find_range(p, '0', '9'), others = values ^ digits;
     const uint64_t allowed = kap_line_find_range(p, '.', '.') | (kap_line_find_range(p, 'i', 'i') & ends >> 1);
     /* The carry of the sum stops at the first character of each value that is no digit. */
-    return ((starts & ~digits) | (others & ~((digits + starts) & allowed))) == 0;
+    return (bad_keys | (starts & ~digits) | (others & ~((digits + starts) & allowed))) == 0 &&
+           !kap_line_has_long_value(values);
 }
 #endif
 

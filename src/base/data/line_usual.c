@@ -19,7 +19,6 @@
 enum {
     KEY_MAX = 30000,
     WRITE_AHEAD = 12, /* points */
-    NUMBER_MAX = 19,  /* characters; no integer of this length with its i is out of range */
     /* characters that can be read behind the newline of a line without `end`: more than any of these reads at once */
     BEHIND = 96,
 };
@@ -307,37 +306,24 @@ wanted_fields(struct kap_line_parser *lp, const char **line, const char *end, un
     return fields_between(lp, line, true, ret);
 }
 
-/* Checks all values in 64 characters at once. Returns 0 if one of them is not a number without sign and exponent. */
-KAP_WITH_AVX2 uint32_t plain_numbers(struct kap_line_parser *lp, const char **line)
+/* Checks the fields in 64 characters at once. False: a value is not a number without sign and exponent, or a key is unusual. */
+KAP_WITH_AVX2 bool plain_numbers(const char **line)
 {
-    const struct kap_line_guess *const first = lp->form->keys, *g = first;
-    const char *from = *line;
-    uint64_t all = kap_line_find_ends(from), ends = all, starts = 0;
-    for (size_t at = 0; g < first + KAP_LINE_FIELDS; g++) {
-        if (!is_guess_with_avx2(g, from + at) && !other_key(lp, (uint32_t)(g - first), from + at))
-            break;
-        at += g->n;
-        if (ends == 0) {
-            if (!kap_line_are_numbers(from, starts, all))
-                break;
-            from += at;
-            all = ends = kap_line_find_ends(from);
-            at = starts = 0;
+    for (const char *from = *line;;) {
+        const uint64_t all = kap_line_find_ends(from), last = all & ~kap_line_find_range(from, ',', ',');
+        const uint64_t ends = all & _blsmsk_u64(last);
+        if (ends == 0)
+            return false;
+        const unsigned stop = 63 - (unsigned)__builtin_clzll(ends);
+        if (!kap_line_are_plain_fields(from, ends, stop))
+            return false;
+        from += stop;
+        if (last) {
+            *line = from;
+            return *from == ' ' || *from == '\n';
         }
-        const size_t stop = _tzcnt_u64(ends);
-        if (stop - at > NUMBER_MAX)
-            break;
-        starts |= UINT64_C(1) << at;
-        ends = _blsr_u64(ends);
-        at = stop + 1;
-        if (from[stop] == ',')
-            continue;
-        if ((from[stop] != ' ' && from[stop] != '\n') || !kap_line_are_numbers(from, starts, all ^ ends))
-            break;
-        *line = from + stop;
-        return (uint32_t)(g - first) + 1;
+        from++;
     }
-    return 0;
 }
 
 /* Fields that no task reads are only checked. A measurement with other values than plain numbers is likely to have them
@@ -346,9 +332,11 @@ __attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
 unwanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
 {
     if (lp->form->mixed_batch != lp->nbatches) {
-        const uint32_t n = plain_numbers(lp, line);
-        if (n)
-            return n;
+        const char *p = *line;
+        if (plain_numbers(&p)) {
+            *line = p;
+            return 1; /* The number of these fields is not used. */
+        }
         lp->form->mixed_batch = lp->nbatches;
     }
     return fields_between(lp, line, false, ret);

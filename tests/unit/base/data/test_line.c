@@ -260,7 +260,7 @@ static void assert_unwanted(struct kap_str body)
  * character. Some follow a negative number, after which the values are checked one by one. */
 static void test_unwanted_numbers(void **state)
 {
-    static const char others[] = "..ii-+e, =u/:\"";
+    static const char others[] = "..ii-+e, =u/:\"\\\t";
     struct kap_random r;
     kap_random_seed(&r, 1);
     for (int i = 0; i < 20000; i++) {
@@ -276,6 +276,23 @@ static void test_unwanted_numbers(void **state)
         if (i % 4)
             b.p[8 + kap_random_below(&r, b.n - 8)] = others[kap_random_below(&r, sizeof others - 1)];
         kap_buf_addf(&b, "%s\nm v=1\n#%0100d\n", i % 3 ? " 5" : "", 0);
+        assert_unwanted(kap_buf_str(&b));
+    }
+}
+
+/* All short texts of the characters that give fields their form, also across the end of the 64 that are checked at once. */
+static void test_unwanted_forms(void **state)
+{
+    static const char alphabet[] = "1=,.i\\";
+    enum { LETTERS = sizeof alphabet - 1, TEXTS = LETTERS * LETTERS * LETTERS * LETTERS * LETTERS * LETTERS };
+    for (int i = 0; i < 2 * TEXTS; i++) {
+        KAP_AUTO_BUF struct kap_buf b = { 0 };
+        kap_buf_adds(&b, "m v=1\nm ");
+        if (i % 2)
+            kap_buf_addf(&b, "%0*d=1,", 55 + i / 2 % 7, 0);
+        for (int left = i / 2 + 1; left > 0; left = (left - 1) / LETTERS)
+            kap_buf_addc(&b, alphabet[(left - 1) % LETTERS]);
+        kap_buf_addf(&b, " 5\nm v=1\n#%0100d\n", 0);
         assert_unwanted(kap_buf_str(&b));
     }
 }
@@ -588,6 +605,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_long, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_both_parsers_agree, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unwanted_numbers, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_unwanted_forms, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_pieces, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_write_and_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_many_series, set_up, tear_down),
