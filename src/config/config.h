@@ -159,10 +159,11 @@ struct kap_config_cluster {      /* [cluster] */
     int64_t gossip_interval_ns;      /* 0: 200 ms */
     int64_t gossip_sync_interval_ns; /* 0: 30 s */
     int64_t task_redundancy;         /* 0: all members */
-    struct kap_strings join;         /* RPC addresses of the servers that form the cluster */
-    struct kap_str shared_secret;    /* that they prove to each other */
-    struct kap_strings gossip_join;  /* addresses of what gossips with us without being a member */
-    struct kap_strings gossip_keys;  /* base64, the first one seals; none: the cluster makes its own */
+    bool select_measurements;
+    struct kap_strings join;        /* RPC addresses of the servers that form the cluster */
+    struct kap_str shared_secret;   /* that they prove to each other */
+    struct kap_strings gossip_join; /* addresses of what gossips with us without being a member */
+    struct kap_strings gossip_keys; /* base64, the first one seals; none: the cluster makes its own */
     bool gossip_plain_text;
 };
 struct kap_config_rpc {          /* [rpc] */

@@ -129,9 +129,10 @@ data_dir = "{self.folder}/data"
   name = "default"
 {extra}''')
 
-    def set_task_redundancy(self, count):
+    def set_task_redundancy(self, count, selects=False):
         """Writes are forwarded then, and a member refuses them after a join or a stall. write() repeats them, as clients do."""
-        self.config.write_text(self.config.read_text().replace('[cluster]\n', f'[cluster]\n  task-redundancy = {count}\n'))
+        settings = f'[cluster]\n  task-redundancy = {count}\n' + '  select-measurements = true\n' * selects
+        self.config.write_text(self.config.read_text().replace('[cluster]\n', settings))
         self.repeats_refused_writes = True
 
     repeats_refused_writes = False

@@ -26,10 +26,10 @@ def wait_placed(members, copies, seconds=180):
     wait_for('all tasks run', is_placed, seconds, 2)
 
 
-def new_cluster(build):
+def new_cluster(build, selects=False):
     cluster = Cluster(build, [f'server{n}' for n in range(MEMBERS)])
     for member in cluster.members:
-        member.set_task_redundancy(REDUNDANCY)
+        member.set_task_redundancy(REDUNDANCY, selects)
     return cluster
 
 

@@ -18,7 +18,7 @@ struct entries { /* The input log has a large entry in several parts. A task mus
     struct kap_packed_copy copy; /* of `last` */
     const struct kap_source *source;
     int64_t last_ns;
-    bool is_cut; /* The entries after `last_ns` have no room. */
+    bool is_cut; /* The entries after `last_ns` are left out, as the response has ENTRIES_BYTES. */
 };
 
 static void end_entry(struct entries *e)

@@ -73,7 +73,8 @@ bool order_selects(struct kap_order *o)
 /* The input log does not say which measurements the previous process has asked for. */
 void order_recall_selection(struct kap_order *o, const struct kap_peer *peers, size_t n, int64_t last_ns)
 {
-    struct kap_placement listed = { .redundancy = kap_cluster_placement(o->opts.cluster).redundancy };
+    struct kap_placement listed = kap_cluster_placement(o->opts.cluster);
+    listed.n = 0;
     memcpy(listed.members[listed.n++], o->opts.self, sizeof listed.members[0]);
     for (size_t i = 0; i < n && listed.n < KAP_MEMBERS_MAX; i++)
         memcpy(listed.members[listed.n++], peers[i].id, sizeof listed.members[0]);

@@ -73,7 +73,7 @@ void kap_placement_rank_for_input(const struct kap_placement *p, uint32_t ret[st
 bool kap_placement_gets_all(const struct kap_placement *p, struct kap_str member)
 {
     uint32_t order[KAP_MEMBERS_MAX];
-    if (kap_placement_copies(p) == p->n)
+    if (!p->may_select || kap_placement_copies(p) == p->n)
         return true;
     kap_placement_rank_for_input(p, order);
     for (size_t i = KAP_FULL_MEMBERS; i < p->n; i++)

@@ -14,6 +14,7 @@ struct kap_placement {
     kap_uuid members[KAP_MEMBERS_MAX]; /* that run and are not leaving */
     size_t n;
     size_t redundancy; /* replicas of each task; 0: on all members */
+    bool may_select;   /* [cluster] select-measurements of this member; kap_placement_set() keeps it */
 };
 
 struct kap_placement_member {
@@ -35,7 +36,8 @@ const char *kap_placement_standby(const struct kap_placement *p, struct kap_str 
 /* The first member that runs the task; it sends the checkpoint. NULL: no member runs it. */
 const char *kap_placement_first(const struct kap_placement *p, struct kap_str task);
 
-/* So many members always get all measurements, and so do all if each runs every task. They are the first ones of this order. */
+/* So many members always get all measurements, and so do all if each runs every task or none may select. They are the first
+ * ones of this order. */
 enum { KAP_FULL_MEMBERS = 3 };
 void kap_placement_rank_for_input(const struct kap_placement *p, uint32_t ret[static KAP_MEMBERS_MAX]);
 bool kap_placement_gets_all(const struct kap_placement *p, struct kap_str member);

@@ -17,7 +17,7 @@ static struct kap_str task_of(int i, char buf[static 16])
 
 static struct kap_placement place(size_t n, size_t redundancy)
 {
-    struct kap_placement p;
+    struct kap_placement p = { 0 };
     kap_placement_set(&p, all, n, redundancy);
     return p;
 }
@@ -108,6 +108,18 @@ TEST(with_a_copy_everywhere_there_is_no_standby)
     assert_non_null(kap_placement_first(&everywhere, KAP_STR("t")));
 }
 
+TEST(all_members_get_all_points_unless_they_may_select)
+{
+    struct kap_placement p = place(6, 2);
+    for (int may_select = 0; may_select < 2; may_select++) {
+        int full = 0;
+        p.may_select = may_select;
+        for (int m = 0; m < 6; m++)
+            full += kap_placement_gets_all(&p, kap_str(ids[m]));
+        assert_int_equal(full, may_select ? KAP_FULL_MEMBERS : 6);
+    }
+}
+
 TEST(tasks_are_spread_evenly)
 {
     char buf[16];
@@ -153,6 +165,7 @@ int main(void)
         cmocka_unit_test(a_member_that_dies_moves_only_what_it_had),
         cmocka_unit_test(the_standby_is_the_one_who_runs_it_when_a_holder_dies),
         cmocka_unit_test(with_a_copy_everywhere_there_is_no_standby),
+        cmocka_unit_test(all_members_get_all_points_unless_they_may_select),
         cmocka_unit_test(tasks_are_spread_evenly),
         cmocka_unit_test(who_leaves_runs_nothing_unless_nobody_stays),
     };
