@@ -280,12 +280,12 @@ static void test_unwanted_numbers(void **state)
     }
 }
 
-/* All short texts of the characters that give fields their form, also across the end of the 64 that are checked at once. */
+/* The shortest texts of the characters that give fields their form, also across the end of the 64 that are checked at once. */
 static void test_unwanted_forms(void **state)
 {
     static const char alphabet[] = "1=,.i\\";
-    enum { LETTERS = sizeof alphabet - 1, TEXTS = LETTERS * LETTERS * LETTERS * LETTERS * LETTERS * LETTERS };
-    for (int i = 0; i < 2 * TEXTS; i++) {
+    enum { LETTERS = sizeof alphabet - 1 };
+    for (int i = 0; i < (int)short_or_long(20000, 700000); i++) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         kap_buf_adds(&b, "m v=1\nm ");
         if (i % 2)
