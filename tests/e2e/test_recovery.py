@@ -652,6 +652,27 @@ class Recovery(unittest.TestCase):
         self.points(6, 6, [other])
         self.expect_count(6, [other])
 
+    def test_a_task_that_is_changed_while_it_waits_for_a_lost_state_repeats_no_alert(self):
+        sink = self.sink()
+        owner, *others = self.make_with_one_replica(ALERT % sink.url, names=('serverA', 'serverB', 'serverC'))
+        wait_one_view(self.members)
+        self.write(['m,host=a v=0 1'], [owner])
+        owner.stop()
+        substitute, = wait_for('the task has moved', lambda: [m for m in others if 't' in m.running()], 30)
+        other, = (m for m in others if m is not substitute)
+        self.write([f'm,host=a v={1 - t % 2} {t}' for t in range(2, 5)], [other])
+        self.levels(sink, 3)
+        wait_delivered(others)
+        substitute.kill(signal.SIGSTOP)
+        owner.start()
+        change = {'script': '// changed\n' + ALERT % sink.url, 'reload': True}
+        self.assertEqual(owner.request('PATCH', '/kapacitor/v1/tasks/t', change)[0], 200)
+        self.await_task([owner])
+        substitute.kill()
+        self.write(['m,host=a v=0 5'], [owner])
+        wait_for('the last recovery', lambda: any(d.event['time'].endswith(':05Z') for d in sink.all()), 30)
+        self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
+
     def test_a_change_of_a_template_loses_no_point_and_no_recovery_on_any_member(self):
         sink = self.sink()
         script = ALERT.replace('index .Tags "host"', '.TaskName') % sink.url

@@ -220,6 +220,8 @@ static void begin_alone(struct kap_handover *h, struct seeker *s)
                                    .held_ns = s->held_ns,
                                    .is_restart = s->is_restart,
                                    .has_moved = !s->is_restart && !s->is_new_run };
+    /* The held points may be ones that this member had missed. Output IDs do not match the events of an earlier run for them. */
+    from.held.overlaps = s->run_ns != s->state_since_ns;
     if (s->moved) {
         from.held.recovery = s->moved;
         from.held.after_ns = s->held_ns;
