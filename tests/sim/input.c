@@ -336,6 +336,27 @@ static void a_write_that_was_committed_alone_keeps_its_place(void **state)
     }
 }
 
+/* The follower has appended these writes to a log of its own meanwhile. They come with its merge, where they are marked. */
+static void late_writes_of_a_former_follower_are_not_appended(void **state)
+{
+    const struct members_options o = { .members = 3, .feed = MEMBERS_TELEGRAF, .flush_ns = KAP_S };
+    struct members *m = members_new(1, &o);
+    members_run(m, 8 * KAP_S);
+    const int leader = members_leader(m), follower = (leader + 1) % 3;
+    for (int i = 0; i < 3; i++)
+        members_deafen(m, i, i != follower);
+    members_feed(m, SOURCES, KAP_S, KAP_HOUR);
+    members_away(m, PART, follower, 12 * KAP_S);
+    assert_true(members_logged(m, follower) > 0);
+    for (int ms = 0; ms < 5000 && !members_are_united(m); ms++) {
+        assert_int_equal(members_logged(m, leader), 0);
+        members_run(m, KAP_MS);
+    }
+    for (int i = 0; i < 3; i++)
+        members_deafen(m, i, false);
+    judge(m, "late writes", 0);
+}
+
 /* The leader of two is half of its view. But its follower and the member that is returning form a larger one, which lacks its writes. */
 static void the_leader_is_cut_off_while_a_third_member_returns(void **state)
 {
@@ -714,6 +735,7 @@ int main(int argc, char **argv)
         TEST(one_of_two_is_cut_off),
         TEST(the_smaller_side),
         TEST(a_write_that_was_committed_alone_keeps_its_place),
+        TEST(late_writes_of_a_former_follower_are_not_appended),
         TEST(the_leader_is_cut_off_while_a_third_member_returns),
         TEST(a_held_write_does_not_block_its_client),
         TEST(a_suspended_member_holds_its_backlog),

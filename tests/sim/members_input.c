@@ -773,6 +773,11 @@ void members_slow_reader(struct members *m, int member, int64_t entry_ns)
     m->nodes[member].input->run.busy_until = 0;
 }
 
+size_t members_logged(const struct members *m, int member)
+{
+    return m->nodes[member].input->disk.n;
+}
+
 bool members_seeks(const struct members *m, int member)
 {
     return m->nodes[member].input->run.seeking.since || !is_in_step(&m->nodes[member], NULL);

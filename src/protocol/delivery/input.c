@@ -251,8 +251,9 @@ void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r)
     const uint64_t view = get_number(r), digest = get_word(r);
     const int64_t arrived_ns = (int64_t)get_word(r);
     const bool is_data = get_number(r);
-    /* A write from before this member led would overtake earlier ones, which are all sent again. */
-    if (r->bad || d->view.role != LEADS || view < d->view.leads_from)
+    /* A write from before this member led would overtake earlier ones, which are all sent again. One from a member
+     * that has left the view may have waited in the network, while that member has processed it. It comes with the merge. */
+    if (r->bad || d->view.role != LEADS || view < d->view.leads_from || !view_has(d, from->contact.process))
         return;
     const size_t n = is_in_log(d, digest) ? 0 : r->in.n;
     struct received_write *w = kap_alloc(sizeof *w + n);
