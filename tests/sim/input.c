@@ -696,7 +696,9 @@ static void run(uint64_t seed)
             is_last &= i == member || members_seeks(m, i);
         if (fault == KILL && is_last)
             continue;
-        in_order = in_order && !is_last && (fault != PART || members_are_whole(m));
+        /* Two views of one member each remain. Both take writes, as the sides of a partition do. */
+        const bool leaves_halves = fault == KILL && members_views(m) > 1 && members_view(m) == 2;
+        in_order = in_order && !is_last && !leaves_halves && (fault != PART || members_are_whole(m));
         members_away(m, fault, member,
                      (int64_t)kap_random_below(&random, (uint64_t)longest[kap_random_below(&random, 3)]));
     }

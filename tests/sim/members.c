@@ -1029,6 +1029,14 @@ size_t members_view(const struct members *m)
     return leader < 0 ? 0 : kap_delivery_view(m->nodes[leader].core, view, MEMBERS_MAX);
 }
 
+int members_views(const struct members *m)
+{
+    int views = 0;
+    for (const struct node *n = m->nodes; n < m->nodes + m->n; n++)
+        views += n->core && kap_delivery_stats(n->core).leads;
+    return views;
+}
+
 int members_leader(const struct members *m)
 {
     int leader = -1;

@@ -100,6 +100,7 @@ size_t members_logged(const struct members *m, int member); /* the points of its
 bool members_are_united(const struct members *m);           /* all listed members are in one view */
 bool members_are_whole(const struct members *m);            /* all are in one view, and their replicas run */
 size_t members_view(const struct members *m);               /* size of the largest view */
+int members_views(const struct members *m);                 /* the number of members that lead */
 int members_leader(const struct members *m);                /* of the largest view; -1: none */
 
 /* ---- results ---- */
