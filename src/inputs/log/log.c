@@ -12,7 +12,7 @@
 #define POINT_NS (KAP_S / KAP_INPUT_LOG_POINTS_A_SECOND)
 #define BURST_NS (KAP_INPUT_LOG_BURST_POINTS * POINT_NS)
 #define PAUSE_NS (10 * KAP_S) /* the longest time after a larger burst until points are logged again */
-#define GATHER_NS KAP_MS      /* between two writes */
+#define GATHER_NS KAP_MS      /* between two writes, while entries keep coming */
 #define RETRY_NS KAP_S        /* after a write that has failed */
 #define WARNING_NS KAP_MINUTE
 #define WAITING_BYTES (32u << 20) /* for the disk */
@@ -281,16 +281,19 @@ static void *write_entries(void *arg)
     struct kap_input_log *log = arg;
     const int64_t idle_ns = log->age_ns ? KAP_MIN(KAP_MAX(log->files.log.opts.span_ns, KAP_S), KAP_MINUTE) : KAP_MINUTE;
     kap_lock(&log->lock);
-    while (!log->closing) {
+    for (int64_t written_ns = 0; !log->closing;) {
         log->sleeps = log->files.log.waiting.n == 0;
         if (log->sleeps)
             (void)kap_cond_wait_for(&log->added, &log->lock, idle_ns);
         const bool is_idle = log->files.log.waiting.n == 0;
         log->sleeps = false;
         kap_unlock(&log->lock);
+        /* After a single entry the pause would only wake this thread once more. */
+        const bool gathers = kap_clock_mono(&kap_clock_system) - written_ns < 2 * GATHER_NS;
         write_waiting(log, is_idle);
+        written_ns = kap_clock_mono(&kap_clock_system);
         kap_lock(&log->lock);
-        if (!log->closing)
+        if (gathers && !log->closing)
             (void)kap_cond_wait_for(&log->closed, &log->lock, GATHER_NS);
     }
     kap_unlock(&log->lock);
