@@ -104,9 +104,38 @@ static void random_runs(void **state)
     assert_int_equal(failed, 0);
 }
 
+/* The entries of its backlog are later than those of the other side's events, and its tasks read them after it has joined. */
+static void a_member_that_was_apart_repeats_no_alert_of_its_backlog(void **state)
+{
+    const struct members_options o = { .real_tasks = true, .feed = MEMBERS_TELEGRAF, .members = 3, .flush_ns = KAP_S };
+    struct members *m = members_new(1, &o);
+    members_run(m, 8 * KAP_S);
+    const int apart = (members_leader(m) + 1) % 3;
+    members_feed(m, HOSTS, KAP_S, KAP_HOUR);
+    members_run(m, 3 * KAP_S);
+    members_deafen(m, apart, true);
+    members_partition(m, 1U << apart);
+    members_run(m, 20 * KAP_S);
+    members_slow_reader(m, apart, KAP_MINUTE);
+    members_deafen(m, apart, false);
+    members_run(m, 5 * KAP_S);
+    members_partition(m, 0);
+    while (!members_are_united(m))
+        members_run(m, KAP_MS);
+    members_slow_reader(m, apart, 0);
+    members_run(m, 5 * KAP_S);
+    members_end_feed(m);
+    members_run(m, 12 * KAP_S);
+    const struct members_verdict v = members_judge(m);
+    members_free(m);
+    assert_int_equal(v.twice + v.disorder, 0);
+    assert_int_equal(v.lost + v.stale, 0);
+}
+
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(random_runs) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(a_member_that_was_apart_repeats_no_alert_of_its_backlog),
+                                        cmocka_unit_test(random_runs) };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests_name("tasks", tests, NULL, NULL);

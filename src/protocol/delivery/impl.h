@@ -382,6 +382,7 @@ struct input {
     int64_t gathers_until; /* the leader waits for older writes of the others */
     int64_t full_at;       /* see struct peer_input */
     bool was_apart;        /* it has read or committed entries while it was unsure, and has joined no view since */
+    int64_t given_up_ns;   /* the cluster's clock in the log that it has last given up for that of a stronger view */
     int64_t holds_until;   /* see kap_delivery_brought_all(); 0: writes do not wait */
     struct kap_delivery_write *last_brought; /* meanwhile; NULL: none waits for its answer */
 };

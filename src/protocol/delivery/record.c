@@ -73,7 +73,8 @@ static bool is_out_of_reach(const struct record *r, const struct kap_delivery_ev
 struct output_id record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev,
                                const struct record_context *context)
 {
-    const bool has_new_point = is_of_later_entry(r, ev) && !r->is_of_other_log; /* A log has each point once. */
+    /* A log has each point once, but two logs may have the same one. */
+    const bool has_new_point = is_of_later_entry(r, ev) && !r->is_of_other_log && !context->is_of_former_log;
     if (context->is_single || has_new_point || changes_at_the_same_time(r, ev) ||
         (own->state == PACE_UNSURE && follows(r, ev, context->is_quiet)) ||
         (context->is_quiet && is_out_of_reach(r, ev, context->wall_ns)))

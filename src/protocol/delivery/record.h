@@ -63,8 +63,9 @@ struct pace {
 };
 
 struct record_context {
-    bool is_single; /* no other replica raises the event */
-    bool is_quiet;  /* the record has not changed for longer than replicas usually lag */
+    bool is_of_former_log; /* The event's entry is in a log that this member has given up. */
+    bool is_single;        /* no other replica raises the event */
+    bool is_quiet;         /* the record has not changed for longer than replicas usually lag */
     int64_t wall_ns;
 };
 

@@ -551,8 +551,10 @@ void view_tick(struct kap_delivery *d)
         d->view.changed_at = KAP_MAX(d->view.changed_at, d->now - KAP_TAKEOVER_NS + 3 * KAP_HEARTBEAT_NS);
         d->view.hears_from = d->view.changed_at;
     }
-    if (d->view.role != OUTSIDE && has_better(d))
+    if (d->view.role != OUTSIDE && has_better(d)) {
+        d->input.given_up_ns = d->now + d->input.ahead_ns;
         view_leave(d, "a larger view exists");
+    }
     view_look_for_rivals(d);
     answer_claims(d);
     watch_answers(d);
