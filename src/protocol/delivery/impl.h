@@ -312,6 +312,7 @@ struct view {
         hears_from; /* since then it could have heard all members of the view: none was added, and it has not paused */
     int64_t rival_at;     /* since when a member of another view is heard; 0: none is heard */
     int64_t better_at;    /* since when there is a stronger view; 0: there is none */
+    int64_t given_up_ns;  /* the cluster's clock in the log that it has last given up for that of a stronger view */
     int64_t paused_until; /* see kap_delivery_pause() */
     bool leaving, left;
     int64_t leaving_at;
@@ -382,7 +383,6 @@ struct input {
     int64_t gathers_until; /* the leader waits for older writes of the others */
     int64_t full_at;       /* see struct peer_input */
     bool was_apart;        /* it has read or committed entries while it was unsure, and has joined no view since */
-    int64_t given_up_ns;   /* the cluster's clock in the log that it has last given up for that of a stronger view */
     int64_t holds_until;   /* see kap_delivery_brought_all(); 0: writes do not wait */
     struct kap_delivery_write *last_brought; /* meanwhile; NULL: none waits for its answer */
 };

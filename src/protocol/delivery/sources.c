@@ -53,7 +53,7 @@ struct report source_report(const struct kap_delivery *d, struct source *s, cons
         !has_rule(d, KAP_DELIVERY_RESUME))
         return report;
     const struct record_context context = {
-        .is_of_former_log = ev->raised_ns <= d->input.given_up_ns,
+        .is_of_former_log = ev->raised_ns <= d->view.given_up_ns,
         .is_single = is_single,
         .is_quiet = record_index(&s->record, d->log.last) <= log_last_at(d, d->now - QUIET_NS),
         .wall_ns = kap_clock_wall(d->config.clock),

@@ -552,7 +552,7 @@ void view_tick(struct kap_delivery *d)
         d->view.hears_from = d->view.changed_at;
     }
     if (d->view.role != OUTSIDE && has_better(d)) {
-        d->input.given_up_ns = d->now + d->input.ahead_ns;
+        d->view.given_up_ns = d->now + d->input.ahead_ns;
         view_leave(d, "a larger view exists");
     }
     view_look_for_rivals(d);
