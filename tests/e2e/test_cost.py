@@ -81,10 +81,10 @@ class Cost(unittest.TestCase):
 
     def test_a_task_that_holds_too_much_is_ended_alone(self):
         def ended():  # it is started again after a pause, so the error is read with the same request that sees the end
-            self.feed(200)
-            shown = self.client('show', 'dear')
+            self.feed(10)  # These writes must take less time than the first pause, which is a second.
+            shown = '' if self.member.get('/tasks/dear')['executing'] else self.client('show', 'dear')
             return 'Executing: false' in shown and 'Error: \n' not in shown and shown
-        shown = wait_for('the task to be ended', ended, 60)
+        shown = wait_for('the task to be ended', ended, 60, 0)
         self.assertRegex(shown, r'Error: window2: the task holds 1\d{6} bytes, which is more than its memory budget of 1000000\n')
         self.assertIn('msg="task failed"', self.member.log.read_text())
         self.feed(1)
