@@ -23,6 +23,7 @@
 
 /* A worker that makes no progress for so long ends the process. One step of a node may be a fit over a large window. */
 enum { FATAL_S = 60 };
+enum { POINTS_AHEAD = 24 };
 
 /* ---- the queue ---- */
 
@@ -513,6 +514,7 @@ static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b
         }
         __builtin_prefetch(points[i].series); /* The task reads both when it has enough points. */
         __builtin_prefetch(to->group);
+        __builtin_prefetch(&points[KAP_MIN(i + POINTS_AHEAD, b->n)]); /* Another processor has written them. */
         kap_entry_set(next++, to, node, (uint32_t)i);
     }
     q->nlatest = (uint32_t)(next - q->latest);

@@ -244,6 +244,20 @@ static int kept_number(const struct state *s, const struct kap_rows *r)
     return kept;
 }
 
+/* Thousands of groups and their windows do not fit into the processor's caches. Loads that start some rows ahead overlap. */
+static inline void prefetch_after(void *const *gs, uint32_t k, uint32_t n)
+{
+    enum { RING_AHEAD = 4, GROUP_AHEAD = 8 };
+    if (k + GROUP_AHEAD < n) {
+        const struct group *g = gs[k + GROUP_AHEAD];
+        __builtin_prefetch(g);
+        __builtin_prefetch(&g->ring.last);
+        __builtin_prefetch(&g->charged);
+    }
+    if (k + RING_AHEAD < n)
+        kap_ring_prefetch(&((const struct group *)gs[k + RING_AHEAD])->ring);
+}
+
 static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     struct state *s = state;
@@ -259,6 +273,7 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
     s->windows = &windows;
     for (bool ended = false; k < r->n && !ended; k++) {
         struct group *g = gs[k];
+        prefetch_after(gs, k, r->n);
         const uint8_t i = r->at[k];
         const int64_t time_ns = r->points->time_ns[i];
         if (!g->started)

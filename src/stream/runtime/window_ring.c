@@ -6,6 +6,7 @@
 enum {
     CHUNK = KAP_RING_CHUNK, /* the bits of `present` */
     MOVE_LEAST = CHUNK / 4, /* so much room is worth moving the others for */
+    CACHE_LINE = 64,
 };
 
 struct column {
@@ -248,6 +249,16 @@ void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct k
     r->odd += !is_plain(r, c, r->last_n) - was_odd;
 }
 
+void kap_ring_prefetch(const struct kap_ring *r)
+{
+    const struct kap_ring_chunk *c = r->last;
+    if (!c)
+        return;
+    __builtin_prefetch(&c->extra);
+    __builtin_prefetch(&c->column.present, 1);
+    __builtin_prefetch(c->column.v + r->last_n, 1);
+}
+
 /* Nearly all are like the one before, in a chunk that is begun, and at an equal distance. */
 void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_sym *key, enum kap_type type,
                           union kap_cell v)
@@ -428,6 +439,9 @@ bool kap_ring_next_span(const struct kap_ring *r, const struct kap_sym *key, str
     const struct kap_ring_chunk *c = span->chunk ? span->chunk->next : r->first;
     if (!c)
         return false;
+    /* Chunks lie far apart, so the processor does not load the next one by itself. */
+    for (size_t at = 0; c->next && at < sizeof *c; at += CACHE_LINE)
+        __builtin_prefetch((const char *)c->next + at);
     const uint32_t skip = c == r->first ? r->skip : 0;
     *span = (struct kap_ring_span){
         .chunk = c, .v = find_column(c, key, live(r, c))->v + skip, .n = chunk_n(r, c) - skip, .at = skip

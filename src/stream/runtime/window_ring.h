@@ -33,6 +33,8 @@ void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct k
 /* The same of a point of which one number (FLOAT or INT) is kept, and nothing else. */
 void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_sym *key, enum kap_type type,
                           union kap_cell v);
+/* Starts to load the memory that the next push will write. */
+void kap_ring_prefetch(const struct kap_ring *r);
 int64_t kap_ring_first_time(const struct kap_ring *r); /* not when empty */
 int64_t kap_ring_last_time(const struct kap_ring *r);
 int64_t
