@@ -169,7 +169,13 @@ class Replicas(unittest.TestCase):
         self.assertEqual(self.sent(2), [('h', 'CRITICAL'), ('h', 'OK'), ('h', 'CRITICAL')])
 
     def test_a_point_that_a_member_brings_does_not_undo_a_later_event(self):
-        self.begin("|stateCount(lambda: TRUE).as('n')|httpOut('out')")
+        self.check_brought_point()
+
+    def test_a_window_that_ends_with_a_brought_point_does_not_undo_a_later_event(self):
+        self.check_brought_point('|window().periodCount(1).everyCount(1)')
+
+    def check_brought_point(self, nodes=''):
+        self.begin("|stateCount(lambda: TRUE).as('n')|httpOut('out')" + nodes)
         first, second = self.members
         first.write(f'm,host=h v=0 {START - 1}', precision='s')
         first.stop()

@@ -63,13 +63,13 @@ static bool lacks_past(struct kap_node *n, struct state *s, const struct group *
            (s->partial.span_ns && alert_lacks_points(n, s, g, v, end_ns));
 }
 
-/* The other side of a partition has judged this point, and the alert table has kept the later event of this side. Another event
- * would arrive after that one, and would hide the next change to its level. */
-static bool is_outdated(const struct group *g, const struct kap_point *p)
+/* The other side of a partition has judged this point or window, and the alert table has kept the later event of this side.
+ * Another event would arrive after that one, and would hide the next change to its level. */
+static bool is_outdated(const struct group *g, int64_t time_ns)
 {
     if (g->is == FINE || !kap_points_are_brought())
         return false;
-    return g->is == RECOVERED ? p->time_ns < g->last_ns : g->alerted->triggered && p->time_ns < g->alerted->last_ns;
+    return g->is == RECOVERED ? time_ns < g->last_ns : g->alerted->triggered && time_ns < g->alerted->last_ns;
 }
 
 static void judge_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
@@ -131,7 +131,7 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
         return;
     if (g->has_others)
         end_others(n, s, g, &sub, p);
-    if (!alert_has_id(n, s, g, &sub, p->time_ns) || is_outdated(g, p))
+    if (!alert_has_id(n, s, g, &sub, p->time_ns) || is_outdated(g, p->time_ns))
         return;
     judge_point(n, s, g, &sub, p);
     if (g->has_others)
@@ -222,7 +222,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
 {
     const struct kap_batch_begin *b = &s->batch.begin;
     struct kap_alert_subject sub = { b->name, b->group, b->group->tags, NULL, 0 };
-    if (!alert_has_id(n, s, g, &sub, b->time_ns) || s->batch.n == 0)
+    if (!alert_has_id(n, s, g, &sub, b->time_ns) || s->batch.n == 0 || is_outdated(g, b->time_ns))
         return;
     struct kap_alert_verdict v;
     alert_follow_end(n, s, g, &sub, b->time_ns);
