@@ -120,8 +120,9 @@ static void a_member_that_was_apart_repeats_no_alert_of_its_backlog(void **state
     members_deafen(m, apart, false);
     members_run(m, 5 * KAP_S);
     members_partition(m, 0);
-    while (!members_are_united(m))
+    for (int ms = 0; ms < 10000 && !members_are_united(m); ms++)
         members_run(m, KAP_MS);
+    assert_true(members_are_united(m));
     members_slow_reader(m, apart, 0);
     members_run(m, 5 * KAP_S);
     members_end_feed(m);
