@@ -683,6 +683,7 @@ static void run(uint64_t seed)
 {
     static const int64_t longest[] = { KAP_S, 7 * KAP_S, 30 * KAP_S };
     bool in_order = true;
+    int away_of_two = -1; /* the member that the previous fault has cut off from a view of two */
     struct kap_random random;
     kap_random_seed(&random, seed);
     const int members = 3 + (int)kap_random_below(&random, 3);
@@ -696,9 +697,14 @@ static void run(uint64_t seed)
             is_last &= i == member || members_seeks(m, i);
         if (fault == KILL && is_last)
             continue;
+        const bool is_one_of_two = members == 3 && members_view(m) == 2 && members_is_in_view(m, member);
         /* Two views of one member each remain. Both take writes, as the sides of a partition do. */
-        const bool leaves_halves = fault == KILL && members_views(m) > 1 && members_view(m) == 2;
-        in_order = in_order && !is_last && !leaves_halves && (fault != PART || members_are_whole(m));
+        const bool leaves_halves = (fault == KILL || fault == STOP) && is_one_of_two && members_views(m) == 2;
+        /* It has answered writes while both others were away. They get these only when it has restarted. */
+        const bool has_only_copy = fault == KILL && is_one_of_two && away_of_two >= 0 && away_of_two != member;
+        away_of_two = is_one_of_two && fault == DARK ? member : -1;
+        const bool are_well = members_are_whole(m) && members_are_linked(m);
+        in_order = in_order && !is_last && !leaves_halves && !has_only_copy && (fault != PART || are_well);
         members_away(m, fault, member,
                      (int64_t)kap_random_below(&random, (uint64_t)longest[kap_random_below(&random, 3)]));
     }

@@ -1016,6 +1016,14 @@ bool members_are_united(const struct members *m)
     return members_view(m) == listed;
 }
 
+bool members_are_linked(const struct members *m)
+{
+    bool linked = true;
+    for (int i = 0; i < m->n; i++)
+        linked &= m->nodes[i].linked_at <= m->sim->now_ns;
+    return linked;
+}
+
 bool members_are_whole(const struct members *m)
 {
     bool whole = members_view(m) == (size_t)m->n;
@@ -1029,6 +1037,16 @@ size_t members_view(const struct members *m)
     struct kap_str view[MEMBERS_MAX];
     const int leader = members_leader(m);
     return leader < 0 ? 0 : kap_delivery_view(m->nodes[leader].core, view, MEMBERS_MAX);
+}
+
+bool members_is_in_view(const struct members *m, int member)
+{
+    struct kap_str view[MEMBERS_MAX];
+    const int leader = members_leader(m);
+    for (size_t n = leader < 0 ? 0 : kap_delivery_view(m->nodes[leader].core, view, MEMBERS_MAX); n > 0; n--)
+        if (kap_str_eq(view[n - 1], kap_str(m->nodes[member].id)))
+            return true;
+    return false;
 }
 
 int members_views(const struct members *m)

@@ -95,13 +95,15 @@ void members_bar(struct members *m, int member, bool barred); /* only this membe
 void members_add(struct members *m, int member);
 void members_remove(struct members *m, int member);
 bool members_is_up(const struct members *m, int member);
-bool members_seeks(const struct members *m, int member);    /* it is not in step, or its replica looks for a state */
-size_t members_logged(const struct members *m, int member); /* the points of its input log */
-bool members_are_united(const struct members *m);           /* all listed members are in one view */
-bool members_are_whole(const struct members *m);            /* all are in one view, and their replicas run */
-size_t members_view(const struct members *m);               /* size of the largest view */
-int members_views(const struct members *m);                 /* the number of members that lead */
-int members_leader(const struct members *m);                /* of the largest view; -1: none */
+bool members_seeks(const struct members *m, int member);      /* it is not in step, or its replica looks for a state */
+size_t members_logged(const struct members *m, int member);   /* the points of its input log */
+bool members_are_united(const struct members *m);             /* all listed members are in one view */
+bool members_are_whole(const struct members *m);              /* all are in one view, and their replicas run */
+bool members_are_linked(const struct members *m);             /* all have connected again after their faults */
+size_t members_view(const struct members *m);                 /* size of the largest view */
+bool members_is_in_view(const struct members *m, int member); /* the largest one */
+int members_views(const struct members *m);                   /* the number of members that lead */
+int members_leader(const struct members *m);                  /* of the largest view; -1: none */
 
 /* ---- results ---- */
 struct members_input_verdict {
