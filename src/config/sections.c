@@ -255,8 +255,7 @@ static const struct kap_prop cluster_props[] = {
         "Number of members that run each task. 0: all."),
     SET(BOOL, struct kap_config_cluster, select_measurements, "select-measurements", "false",
         "With task-redundancy, this member gets only the measurements that its tasks read. Its replicas may then "
-        "differ "
-        "from others after a failure."),
+        "differ from others after a failure."),
     KEY(STRINGS, struct kap_config_cluster, join, "join",
         "RPC addresses of the servers that form one cluster, such as [\"serverA:9091\", \"serverB:9091\"]. The list "
         "may be "
