@@ -673,6 +673,28 @@ class Recovery(unittest.TestCase):
         wait_for('the last recovery', lambda: any(d.event['time'].endswith(':05Z') for d in sink.all()), 30)
         self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
 
+    def test_a_member_that_was_suspended_during_a_change_repeats_no_alert_with_the_old_script(self):
+        sink = self.sink()
+        owner, *others = self.make_with_one_replica(ALERT % sink.url, names=('serverA', 'serverB', 'serverC'))
+        wait_one_view(self.members)
+        if owner.stats('kapacitor_alerts')['leads']:  # Only a follower is sent entries, which it reads when it continues.
+            owner.stop()
+            owner.start()
+            self.await_task([owner])
+            wait_one_view(self.members)
+        self.write(['m,host=a v=0 1'], [owner])
+        owner.process.send_signal(signal.SIGSTOP)
+        self.write(['m,host=a v=1 2\nm,host=a v=0 3'], others[:1])
+        change = {'script': '// changed\n' + ALERT % sink.url, 'reload': True}
+        self.assertEqual(others[0].request('PATCH', '/kapacitor/v1/tasks/t', change)[0], 200)
+        wait_for('another member has sent both events', lambda: len(sink.all()) == 2, 30)
+        owner.process.send_signal(signal.SIGCONT)
+        wait_one_view(self.members)
+        self.write(['m,host=a v=1 4'], others[:1])
+        wait_for('the last event', lambda: any(d.event['time'].endswith(':04Z') for d in sink.all()), 30)
+        wait_delivered(self.members)
+        self.assertEqual([d.event['time'][-3:-1] for d in sink.all()], ['02', '03', '04'])
+
     def test_a_change_of_a_template_loses_no_point_and_no_recovery_on_any_member(self):
         sink = self.sink()
         script = ALERT.replace('index .Tags "host"', '.TaskName') % sink.url

@@ -90,12 +90,19 @@ static void *latest(void *ctx, struct kap_str topic, struct kap_str id)
     return ev;
 }
 
-static bool is_superseded(void *ctx, const struct kap_delivery_event *e)
+static bool is_earlier_run(struct kap_str run, struct kap_str other)
+{
+    int64_t run_ns, other_ns;
+    return kap_str_to_i64(run, &run_ns) && kap_str_to_i64(other, &other_ns) && run_ns < other_ns;
+}
+
+static bool is_superseded(void *ctx, const struct kap_delivery_event *e, bool is_of_other_log)
 {
     struct kap_event *last = latest(ctx, e->topic, e->id);
-    struct kap_event *ev = last && last->time_ns > e->time_ns ? decode(ctx, e) : NULL;
+    struct kap_event *ev = last && last->time_ns >= e->time_ns ? decode(ctx, e) : NULL;
     const bool is = ev && kap_str_eq(ev->task, last->task) && kap_str_eq(ev->group, last->group) &&
-                    !kap_str_eq(ev->run, last->run);
+                    (is_of_other_log ? last->time_ns > e->time_ns && !kap_str_eq(ev->run, last->run)
+                                     : is_earlier_run(ev->run, last->run));
     kap_event_unref(ev);
     kap_event_unref(last);
     return is;

@@ -139,9 +139,10 @@ struct kap_delivery_io {
     /* the form of the ID's latest event, or NULL */
     void *(*latest)(void *ctx, struct kap_str topic, struct kap_str id);
     bool (*is_open)(void *ctx, struct kap_str topic, struct kap_str id); /* whether the ID has a problem; may be NULL */
-    /* Whether the ID's latest event is a later one of the same task and group, from another run. The runs are different sources, so
-     * their output IDs do not tell. May be NULL. */
-    bool (*is_superseded)(void *ctx, const struct kap_delivery_event *ev);
+    /* Whether another run of the same task and group has raised the ID's latest event, and is past this one. The runs are
+     * different sources, so their output IDs do not tell. Within one log only a later run is past it, as a new run may get late
+     * points. May be NULL. */
+    bool (*is_superseded)(void *ctx, const struct kap_delivery_event *ev, bool is_of_other_log);
     /* On followers: the leader has accepted the latest event of an ID for these handlers, once more or after it was held
      * back. May be NULL. */
     void (*accepted_again)(void *ctx, const struct kap_delivery_event *ev, const char *const *handlers, size_t n);

@@ -340,7 +340,7 @@ static void merge_event(struct kap_delivery *d, struct peer *from, struct reader
             g->waits = report;
         return;
     }
-    if (d->io.is_superseded && d->io.is_superseded(d->io.ctx, &ev)) /* Only one side has changed the task. */
+    if (d->io.is_superseded && d->io.is_superseded(d->io.ctx, &ev, true)) /* Only one side has changed the task. */
         return;
     report.is_of_other_log = true;
     lead_accept_for(d, s, &ev, &report, handlers, n); /* the deliveries to the other handlers have ended */

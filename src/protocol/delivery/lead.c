@@ -607,6 +607,14 @@ void lead_log_state(struct kap_delivery *d, struct chain *c, int64_t time_ns)
     c->held_back = held_back;
 }
 
+/* A member that was suspended while its task was changed reads its backlog with the old script. Another member has got these
+ * points meanwhile. The time of the chain spares most offers the lookup of their state. */
+static bool is_superseded(const struct kap_delivery *d, const struct kap_delivery_event *ev)
+{
+    const struct chain *c = chain_find(d, ev->topic, ev->id);
+    return c && c->time_ns >= ev->time_ns && d->io.is_superseded && d->io.is_superseded(d->io.ctx, ev, false);
+}
+
 void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
 {
     const uint64_t serial = get_number(r);
@@ -620,7 +628,7 @@ void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
     if (view < d->view.leads_from)
         return; /* this member did not lead then: all events are offered again, in their order */
     struct source *s = source_of(d, ev.source);
-    if (source_knows(d, s, &ev, &report)) {
+    if (source_knows(d, s, &ev, &report) || is_superseded(d, &ev)) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         put_number(&b, serial);
         put_key(&b, ev.source);
