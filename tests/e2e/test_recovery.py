@@ -580,6 +580,24 @@ class Recovery(unittest.TestCase):
         wait_delivered(self.members)
         self.assertEqual([level for host, level in self.levels(sink, 3) if host == 'a'][-1], 'OK')
 
+    def test_a_pending_event_keeps_the_previous_level_of_its_topic_on_the_next_leader(self):
+        """The second topic gets no recovery, so its previous level is not that of the alert node."""
+        sink = self.sink()
+        sink.status = 503
+        self.make(ALERT.replace(".post('%s')", ".topic('all')"))
+        self.members[0].post('/alerts/topics/urgent/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': sink.url}})
+        self.members[0].post('/alerts/topics/all/handlers',
+                             {'id': 'h', 'kind': 'publish', 'match': 'level() == CRITICAL', 'options': {'topics': ['urgent']}})
+        for member in self.members:
+            wait_for('it has the handlers', lambda m=member: m.request('GET', '/kapacitor/v1/alerts/topics/all/handlers/h')[0] == 200)
+        wait_one_view(self.members)
+        self.write(['m,host=a v=1 1', 'm,host=a v=0 2', 'm,host=a v=1 3'])
+        wait_for('both are pending', lambda: all(m.stats('kapacitor_alerts')['pending'] == 2 for m in self.members))
+        next(m for m in self.members if m.stats('kapacitor_alerts')['leads']).kill()
+        sink.status = 200
+        last = wait_for('the second event', lambda: next((d.event for d in sink.all() if d.event['time'].endswith(':03Z')), None), 30)
+        self.assertEqual(last['previousLevel'], 'CRITICAL')
+
     def test_pending_alerts_are_not_raised_again(self):
         """The disk has the events, and not yet the state that they led to."""
         sink = self.sink()

@@ -364,15 +364,28 @@ bool kap_event_packed_run(struct kap_str data, struct kap_str *ret)
     return !r.bad && version != 0 && version <= EVENT_VERSION_QUIET;
 }
 
+static uint64_t get_up_to_sequence(struct kap_reader *r)
+{
+    (void)kap_get_byte(r, "version");
+    for (int i = 0; i < 10; i++) /* as in get_head() */
+        (void)kap_get_bytes(r, "text");
+    for (int i = 0; i < 3; i++)
+        (void)kap_get_u64(r, "number");
+    return kap_get_u64(r, "sequence");
+}
+
 uint64_t kap_event_packed_sequence(struct kap_str data)
 {
-    struct kap_reader r = { .in = data };
-    (void)kap_get_byte(&r, "version");
-    for (int i = 0; i < 10; i++) /* as in get_head() */
-        (void)kap_get_bytes(&r, "text");
-    for (int i = 0; i < 3; i++)
-        (void)kap_get_u64(&r, "number");
-    return kap_get_u64(&r, "sequence");
+    return get_up_to_sequence(&(struct kap_reader){ .in = data });
+}
+
+void kap_event_packed_set_previous(char *data, size_t n, enum kap_level previous)
+{
+    struct kap_reader r = { .in = kap_strn(data, n) };
+    (void)get_up_to_sequence(&r);
+    (void)kap_get_byte(&r, "level");
+    if (!r.bad && r.in.n > 0)
+        data[n - r.in.n] = (char)previous;
 }
 
 void kap_event_source(const struct kap_event *ev, uint64_t ret[2])

@@ -133,7 +133,8 @@ enum kap_status kap_event_decode(struct kap_str data, struct kap_event **ret, st
  * the data. */
 bool kap_event_packed_topic(struct kap_str data, struct kap_str *ret);
 bool kap_event_packed_run(struct kap_str data, struct kap_str *ret);
-uint64_t kap_event_packed_sequence(struct kap_str data); /* 0: it cannot be read */
+uint64_t kap_event_packed_sequence(struct kap_str data);                           /* 0: it cannot be read */
+void kap_event_packed_set_previous(char *data, size_t n, enum kap_level previous); /* Damaged data is not changed. */
 /* Whether it was raised by an alert node of that task, for that group. */
 bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_of *who);
 

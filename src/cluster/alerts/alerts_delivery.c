@@ -215,6 +215,15 @@ static void *accept_event(void *ctx, const struct kap_delivery_event *e, struct 
     return ev;
 }
 
+/* The table decides the previous level. It differs from that of the alert node after a silence, or in a topic that gets only some
+ * of the events. */
+static void amend(void *ctx, const struct kap_delivery_event *e, char *blob)
+{
+    const struct kap_event *ev = e->form;
+    if ((int32_t)ev->previous != e->previous)
+        kap_event_packed_set_previous(blob, e->blob.n, ev->previous);
+}
+
 /* Called on followers when the leader sends a state to handlers without a new event. */
 static void accepted_again(void *ctx, const struct kap_delivery_event *e, const char *const *handlers, size_t n)
 {
@@ -443,6 +452,7 @@ void alerts_delivery_new(struct kap_alerts *a)
                                         .encode = encode,
                                         .decode = decode_to_deliver,
                                         .accept = accept_event,
+                                        .amend = amend,
                                         .latest = latest,
                                         .is_open = is_open,
                                         .is_superseded = is_superseded,
