@@ -4,11 +4,13 @@
 usage: test_replicas.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import datetime
+import http.client
 import itertools
 import json
 import pathlib
 import re
 import signal
+import socket
 import sys
 import threading
 import time
@@ -167,6 +169,42 @@ class Replicas(unittest.TestCase):
         self.await_tasks()
         self.members[0].write(f'm,host=h v=1 {START + 1}', precision='s')
         self.assertEqual(self.sent(2), [('h', 'CRITICAL'), ('h', 'OK'), ('h', 'CRITICAL')])
+
+    def test_the_newest_event_follows_a_request_that_has_left_while_its_member_was_suspended(self):
+        listener = self.enterContext(socket.socket())
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)  # The rest of a request waits in the sender's kernel.
+        listener.bind(('127.0.0.1', 0))
+        listener.listen()
+        listener.settimeout(30)
+
+        def level_of(connection):
+            with connection.makefile('rb') as request:
+                request.readline()
+                event = json.loads(request.read(int(http.client.parse_headers(request)['Content-Length'])))
+            connection.sendall(b'HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n')
+            return event['level']
+
+        def accept():
+            while True:  # A member that may be cut off first opens connections only to see whether it reaches the endpoint.
+                connection = self.enterContext(listener.accept()[0])
+                connection.settimeout(30)
+                if connection.recv(1, socket.MSG_PEEK):
+                    return connection
+
+        self.begin()
+        script = (f"stream|from().measurement('late')|alert().crit(lambda: \"v\" > 0).details('{'x' * 8000}')"
+                  f".post('http://127.0.0.1:{listener.getsockname()[1]}')")
+        self.members[0].post('/tasks', {'id': 'late', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
+        wait_for('both run the task', lambda: all('late' in m.running() for m in self.members), 30)
+        leader, follower = sorted(self.members, key=lambda m: not m.stats('kapacitor_alerts')['leads'])
+        follower.write(f'late v=1 {START}', precision='s')
+        delayed = accept()
+        leader.process.send_signal(signal.SIGSTOP)
+        self.assertEqual(level_of(accept()), 'CRITICAL')
+        follower.write(f'late v=0 {START + 1}', precision='s')
+        self.assertEqual([level_of(accept()), level_of(delayed)], ['OK', 'CRITICAL'])
+        leader.process.send_signal(signal.SIGCONT)
+        self.assertEqual(level_of(accept()), 'OK')
 
     def test_a_point_that_a_member_brings_does_not_undo_a_later_event(self):
         self.check_brought_point()

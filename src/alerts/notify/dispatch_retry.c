@@ -206,7 +206,8 @@ void dispatch_finish(struct kap_dispatch *d, struct job *j, const enum kap_verdi
                                                      .verdict = verdict,
                                                      .error = verdict == KAP_SENT ? NULL : error,
                                                      .attempts = j->attempts[i].number,
-                                                     .born_ns = dispatch_wall(d, j->attempts[i].born_ns) };
+                                                     .born_ns = dispatch_wall(d, j->attempts[i].born_ns),
+                                                     .is_late = j->http && j->http->is_late };
     }
     kap_clock_let_go();
     dispatch_pump(d, l);

@@ -5,6 +5,7 @@
 #include "alerts/notify/sent.h"
 #include "alerts/notify/service.h"
 #include "base/blocked.h"
+#include "base/clock.h"
 #include "base/http.h"
 #include "base/duration.h"
 #include "base/lock.h"
@@ -18,6 +19,8 @@
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+
+#define LATE_NS KAP_S /* less than the time from the end of a lease until another member leads */
 
 static size_t take_body(char *p, size_t size, size_t n, void *ctx)
 {
@@ -89,6 +92,7 @@ static int note_socket(void *ctx, char *remote, char *local, int remote_port, in
         if (port_of(sockets.fds[i]) == local_port)
             s->fd = sockets.fds[i];
     kap_unlock(&sockets.lock);
+    s->cleared_ns = kap_clock_mono(&kap_clock_system);
     return kap_may_leave(&s->env) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
@@ -98,6 +102,17 @@ bool kap_http_send_recall(const struct kap_http_send *s)
     int unsent = 0;
     return s->fd >= 0 && ioctl(s->fd, SIOCOUTQ, &unsent) == 0 && unsent > 0 &&
            setsockopt(s->fd, SOL_SOCKET, SO_LINGER, &none, sizeof none) == 0;
+}
+
+/* The process may be suspended between the check of its lease and the write, and the kernel goes on sending meanwhile. Only the
+ * kernel knows when the request has left. */
+static bool has_left_late(const struct kap_http_send *s)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof info;
+    const int64_t waited_ns = kap_clock_mono(&kap_clock_system) - s->cleared_ns;
+    return waited_ns > LATE_NS && s->fd >= 0 && getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+           waited_ns - info.tcpi_last_data_sent * KAP_MS > LATE_NS;
 }
 
 static size_t take_header(char *p, size_t size, size_t n, void *ctx)
@@ -111,6 +126,7 @@ static size_t take_header(char *p, size_t size, size_t n, void *ctx)
     curl_easy_getinfo(s->easy, CURLINFO_RESPONSE_CODE, &status);
     if (status >= 200) /* lower ones precede the final response */
         s->status = status;
+    s->is_late = has_left_late(s);
     if (s->fd >= 0)
         setsockopt(s->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
     return size * n;

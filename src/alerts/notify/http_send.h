@@ -28,7 +28,9 @@ struct kap_http_send {
     bool parted;             /* a connection to the wrong server was closed */
     /* After kap_http_send_judge(): how long the endpoint wants no further request; 0: not specified. */
     int64_t pause_ns;
-    long status; /* of the response, once its headers have arrived; 0: none */
+    int64_t cleared_ns; /* monotonic: when the request was allowed to leave */
+    bool is_late; /* its last bytes left long after that, so it may have arrived after requests of other members */
+    long status;  /* of the response, once its headers have arrived; 0: none */
 };
 
 /* Builds the request of an event. KAP_ENOTFOUND: the service has no such events, and nothing has to be sent. Owned;

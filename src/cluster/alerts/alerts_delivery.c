@@ -306,6 +306,8 @@ void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_out
         [KAP_GIVE_UP] = KAP_DELIVERY_GAVE_UP,
     };
     const struct kap_delivery_key key = { o->ev->key[0], o->ev->key[1] };
+    if (o->is_late && o->verdict == KAP_SENT)
+        kap_delivery_note_late(a->delivery, o->ev->topic, o->ev->id);
     if (kap_delivery_outcome(a->delivery, key, o->handler, verdicts[o->verdict]))
         return;
     kap_dispatch_cancel(a->dispatch, o->ev, o->handler);

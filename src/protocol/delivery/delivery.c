@@ -189,6 +189,13 @@ bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, s
     return lead_outcome(d, key, handler_name(d, handler), verdict);
 }
 
+void kap_delivery_note_late(struct kap_delivery *d, struct kap_str topic, struct kap_str id)
+{
+    struct chain *c = chain_find(d, topic, id);
+    if (c)
+        c->delivered_late = true;
+}
+
 void kap_delivery_forget(struct kap_delivery *d, struct kap_str topic, struct kap_str id)
 {
     struct chain *c = chain_find(d, topic, id);

@@ -265,6 +265,8 @@ void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct 
  * it was sent, it may have arrived after later ones. */
 bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, struct kap_str handler,
                           enum kap_delivery_verdict verdict);
+/* An event of this ID has left after its lease may have ended. If another view has delivered one meanwhile, the newest is sent again. */
+void kap_delivery_note_late(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
 
 /* All listed members, after any change. The list may contain this member. Listed as KAP_LIFE_UNKNOWN, this
  * member does not have the definitions of handlers yet; it does not lead until it has them, or for five seconds. */

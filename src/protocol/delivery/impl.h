@@ -237,6 +237,7 @@ struct chain {             /* the events of one event ID; there may be hundreds 
     uint64_t index : 48;       /* of the log entry that changed its state */
     bool dirty : 1;            /* its state is to be stored */
     bool delivered_before : 1; /* the latest delivery was sent before the view in which it ended */
+    bool delivered_late : 1;   /* see kap_delivery_note_late(); until the next join */
     bool both_delivered : 1;   /* this member and a joining one delivered events independently */
     bool held_back : 1;        /* a silence held its latest event back, so no handler was sent it */
     uint64_t delivered : 48;   /* the log entry at which the latest delivery ended.. */

@@ -105,6 +105,7 @@ static void forget_places(struct kap_delivery *d, uint64_t last)
     size_t i = 0;
     for (struct chain *c; (c = kap_table_next(&d->pending.chains, &i));) {
         c->delivered = 0;
+        c->delivered_late = false;
         c->index = KAP_MIN(c->index, last);
     }
     i = 0;
@@ -399,8 +400,8 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
     if (held_back)
         note_held_back(from, c, time_ns);
     const bool ours_arrived_last = c->delivered > from->join.overlaps && time_ns <= c->time_ns;
-    c->both_delivered |= was_delivered && !ours_arrived_last && c->delivered >= sync_apart_from(d, from->join.since) &&
-                         c->delivered_key != delivered_key;
+    const bool has_ours_too = c->delivered_late || c->delivered >= sync_apart_from(d, from->join.since);
+    c->both_delivered |= was_delivered && !ours_arrived_last && has_ours_too && c->delivered_key != delivered_key;
     const bool has_changed = index > from->join.agreed;
     const struct kap_delivery_merge how = {
         .is_newer = !c->index || (has_changed && time_ns > c->time_ns &&
@@ -425,7 +426,7 @@ static void send_newest_again(struct kap_delivery *d)
     for (struct chain *c; (c = kap_table_next(&d->pending.chains, &i));) {
         if (c->both_delivered && has_rule(d, KAP_DELIVERY_NEWEST_AGAIN))
             lead_repeat(d, c);
-        c->both_delivered = false;
+        c->both_delivered = c->delivered_late = false;
     }
 }
 

@@ -49,6 +49,7 @@ static void send_state(struct kap_delivery *d, struct peer *to, const struct cha
     const uint64_t since = to->sync.since, apart = sync_apart_from(d, since);
     /* Deliveries before a restart are not known: any event of this ID may have been delivered. */
     const bool was_delivered = (c->delivered >= apart && !c->delivered_before) ||
+                               (c->delivered_late && !to->sync.admits) ||
                                (d->log.restarted && c->index >= apart && c->index <= d->log.last);
     const bool has_result = to->sync.admits && d->io.ended && c->delivered > since; /* which is part of the state */
     if (c->index <= since && !was_delivered && !has_result && since > 0)
