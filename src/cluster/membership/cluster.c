@@ -225,6 +225,11 @@ static void rpc_link(void *ctx, struct kap_str member, bool up, bool hard, const
     link->hard_failures = up ? 0 : link->hard_failures + hard;
     if (link->up && !up)
         link->down_ns = kap_clock_mono(c->opts.clock);
+    /* A single reset may come from a firewall, so it counts only if the next dial fails too. */
+    const bool is_unreachable = !up && !(link->up && hard);
+    if (is_unreachable && !link->is_reported)
+        kap_gossip_unreachable(c->gossip, member);
+    link->is_reported = is_unreachable;
     link->up = up;
     kap_catalog_link(c->catalog, member, up);
     c->life_dirty = true;

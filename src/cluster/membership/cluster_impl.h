@@ -14,8 +14,9 @@
 struct kap_cluster_link {
     unsigned hard_failures; /* resets and refusals since it was up: the process is probably gone */
     bool up;
-    int64_t down_ns; /* since when it is not up, by the monotonic clock */
-    bool leaves;     /* takes no tasks any more */
+    bool is_reported; /* to gossip, since it was up */
+    int64_t down_ns;  /* since when it is not up, by the monotonic clock */
+    bool leaves;      /* takes no tasks any more */
     kap_uuid id;
     char refusal[256]; /* the latest connection failed because of a certificate or a key; "": it did not */
 };

@@ -805,3 +805,9 @@ void kap_gossip_recheck(struct kap_gossip_net *net)
     kap_swim_recheck(net->core, now_of(net));
     rearm(net);
 }
+
+void kap_gossip_unreachable(struct kap_gossip_net *net, struct kap_str name)
+{
+    kap_swim_unreachable(net->core, name, now_of(net));
+    rearm(net);
+}

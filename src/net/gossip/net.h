@@ -59,6 +59,7 @@ void kap_gossip_leave(struct kap_gossip_net *net);
 enum kap_status kap_gossip_set_tags(struct kap_gossip_net *net, const struct kap_wire_tag *tags, size_t n,
                                     struct kap_error *err);
 void kap_gossip_recheck(struct kap_gossip_net *net);
+void kap_gossip_unreachable(struct kap_gossip_net *net, struct kap_str name);
 /* Opens the key ring for a change; the next datagram uses it. */
 struct kap_seal *kap_gossip_seal(struct kap_gossip_net *net);
 

@@ -151,6 +151,8 @@ enum kap_status kap_swim_set_tags(struct kap_swim *s, const struct kap_wire_tag 
 void kap_swim_set_addr(struct kap_swim *s, const struct kap_swim_addr *addr, int64_t now_ns);
 /* Asks admit() again about everybody: after the list of members changed. Refused ones are forgotten. */
 void kap_swim_recheck(struct kap_swim *s, int64_t now_ns);
+/* Another connection to the member has failed too. It is suspected at once, and has only the shortest time to refute that. */
+void kap_swim_unreachable(struct kap_swim *s, struct kap_str name, int64_t now_ns);
 /* Erases a removed member here and at stock peers. KAP_ENOTFOUND. */
 enum kap_status kap_swim_forget(struct kap_swim *s, const char *name, int64_t now_ns, struct kap_error *err);
 /* The key ring; change it through kap_seal_*(). */

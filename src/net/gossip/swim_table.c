@@ -512,6 +512,24 @@ void swim_handle_suspect(struct kap_swim *s, const struct kap_wire_accusation *a
     swim_emit(s, KAP_SWIM_EV_SUSPECT, node, NULL, text);
 }
 
+/* Lifeguard waits for two further accusers, and probes more slowly when its helpers do not answer. If several members fail
+ * together, both take up to half a minute. */
+void kap_swim_unreachable(struct kap_swim *s, struct kap_str name, int64_t now_ns)
+{
+    struct swim_node *const node = swim_find_known(s, name);
+    if (!node || node == s->self || s->leave != LEAVE_NO)
+        return;
+    s->now_ns = now_ns;
+    const struct kap_wire_accusation a = { .from = swim_name(s->self),
+                                           .node = name,
+                                           .incarnation = node->pub.incarnation };
+    swim_handle_suspect(s, &a);
+    struct swim_suspicion *const sus = &node->suspicion;
+    sus->wanted = sus->confirmed;
+    sus->fire_ns = sus->start_ns + sus->min_ns;
+    rearm_suspicions(s);
+}
+
 void swim_fire_suspicions(struct kap_swim *s)
 {
     if (s->now_ns < s->suspicion_ns)

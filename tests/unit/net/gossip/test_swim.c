@@ -453,17 +453,23 @@ TEST(a_refutation_ends_a_suspicion)
     rig_free(r);
 }
 
+static struct rig *rig_of_six(void)
+{
+    struct rig *r = rig_new();
+    char name[] = "p0";
+    for (int i = 0; i < 5; i++) {
+        name[1] = (char)('0' + i);
+        give_alive(r, name, 2 + i, 1);
+    }
+    return r;
+}
+
 /* n = 6: 24 s alone, 11.4 s with one confirmation, 4 s with two; a repeated accuser counts once. */
 TEST(confirmations_shorten_the_suspicion)
 {
     const int64_t expected[] = { 24000 * KAP_MS, 11400 * KAP_MS, 4000 * KAP_MS };
     for (int confirmations = 0; confirmations < 3; confirmations++) {
-        struct rig *r = rig_new();
-        char name[] = "p0";
-        for (int i = 0; i < 5; i++) {
-            name[1] = (char)('0' + i);
-            give_alive(r, name, 2 + i, 1);
-        }
+        struct rig *r = rig_of_six();
         const int64_t start = r->now_ns;
         accuse(r, KAP_WIRE_SUSPECT, "p0", 1, "p1");
         accuse(r, KAP_WIRE_SUSPECT, "p0", 1, "p1");
@@ -481,6 +487,38 @@ TEST(confirmations_shorten_the_suspicion)
         assert_true(r->now_ns - start >= 3980 * KAP_MS);
         rig_free(r);
     }
+}
+
+TEST(unreachable_members_fail_after_four_seconds_without_other_accusers)
+{
+    struct rig *r = rig_of_six();
+    accuse(r, KAP_WIRE_SUSPECT, "p0", 1, "p1");
+    run(r, KAP_S);
+    const char *const names[] = { "p0", "p1", "p2", "p3", "p4" };
+    for (size_t i = 0; i < KAP_COUNT(names); i++)
+        kap_swim_unreachable(r->core, kap_str(names[i]), r->now_ns);
+    accuse(r, KAP_WIRE_SUSPECT, "p2", 1, "p1"); /* A later accuser does not prolong it. */
+    run(r, 2900 * KAP_MS);
+    for (size_t i = 0; i < KAP_COUNT(names); i++)
+        assert_int_equal(status(r, names[i]), KAP_SWIM_SUSPECT);
+    run(r, 200 * KAP_MS);
+    assert_int_equal(status(r, "p0"), KAP_SWIM_FAILED);
+    run(r, KAP_S);
+    for (size_t i = 0; i < KAP_COUNT(names); i++)
+        assert_int_equal(status(r, names[i]), KAP_SWIM_FAILED);
+    rig_free(r);
+}
+
+TEST(an_unreachable_member_can_refute_the_suspicion)
+{
+    struct rig *r = rig_of_six();
+    kap_swim_unreachable(r->core, KAP_STR("p0"), r->now_ns);
+    kap_swim_unreachable(r->core, KAP_STR("unknown"), r->now_ns);
+    assert_int_equal(status(r, "p0"), KAP_SWIM_SUSPECT);
+    give_alive(r, "p0", 2, 2);
+    run(r, 4100 * KAP_MS);
+    assert_int_not_equal(status(r, "p0"), KAP_SWIM_FAILED);
+    rig_free(r);
 }
 
 TEST(a_member_that_nobody_has_suspected_can_refute_its_death)
