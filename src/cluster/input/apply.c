@@ -11,6 +11,8 @@ enum {
     STUCK_BYTES = 128 << 20, /* then they are dropped */
 };
 
+#define AHEAD_NS (10 * KAP_MS) /* Each join moves the position ahead of the clock by a millisecond. */
+
 /* ---- the queue ---- */
 
 struct order_item *order_item_new(int kind, struct kap_str bytes)
@@ -182,6 +184,8 @@ void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, con
     kap_engine_apply(o->opts.engine, in, at);
     o->applied_ns = at->position_ns;
     o->clock_ns = at->clock_ns;
+    if (at->position_ns - at->clock_ns > AHEAD_NS)
+        o->ahead_of_clock_ns = at->position_ns;
     kap_unlock(&o->known_lock);
     if (run_ns)
         kap_handover_change_is_due(o->handover, run_ns);

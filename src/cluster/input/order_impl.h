@@ -114,15 +114,16 @@ struct kap_order {
     struct kap_delivery *delivery;
 
     _Atomic bool has_members;
-    _Atomic bool refuses;           /* forwarded databases, as this member is being removed */
-    _Atomic bool awaits_older;      /* a member of an older release runs */
-    _Atomic bool wants_tick;        /* a tick is on its way */
-    _Atomic unsigned epoch;         /* counts how often this member has entered or left a view */
-    _Atomic unsigned merged;        /* the epoch in which it has all input of its view */
-    _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
-    _Atomic int64_t first_ns;       /* see kap_handover_feed.first_position */
-    _Atomic int64_t joined_ns;      /* the position of the first entry after this member has last joined a view */
-    _Atomic int64_t loaded_from_ns; /* see kap_handover_feed.loaded_responses */
+    _Atomic bool refuses;              /* forwarded databases, as this member is being removed */
+    _Atomic bool awaits_older;         /* a member of an older release runs */
+    _Atomic bool wants_tick;           /* a tick is on its way */
+    _Atomic unsigned epoch;            /* counts how often this member has entered or left a view */
+    _Atomic unsigned merged;           /* the epoch in which it has all input of its view */
+    _Atomic int64_t applied_ns;        /* the position of the latest entry that the engine was given */
+    _Atomic int64_t first_ns;          /* see kap_handover_feed.first_position */
+    _Atomic int64_t joined_ns;         /* the position of the first entry after this member has last joined a view */
+    _Atomic int64_t ahead_of_clock_ns; /* the latest position that was later than the time of its entry */
+    _Atomic int64_t loaded_from_ns;    /* see kap_handover_feed.loaded_responses */
     _Atomic uint64_t sent, received, repeated, refused, joins, gaps, fetched;
     struct order_selection selection;
 

@@ -202,8 +202,11 @@ static void recover_moved(struct kap_handover *h, struct seeker *s)
     if (s->has_recovery || !s->held || s->is_new_run)
         return;
     struct kap_recovery *recovery = handover_recover_unselected(h, s->held_ns);
-    if (!recovery)
-        recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns, s->held_ns);
+    if (!recovery && (recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns, s->held_ns))) {
+        const int64_t given_ns = o->feed.complete_after(o->feed.ctx),
+                      kept_ns = kap_input_log_stats(o->log).complete_after_ns;
+        kap_recovery_set_complete(recovery, KAP_MAX(given_ns, kept_ns));
+    }
     for (struct seeker *other = h->seekers; other; other = other->next) {
         if (other->started || other->has_recovery || other->held_ns != s->held_ns || other->is_new_run)
             continue;

@@ -103,6 +103,7 @@ static void put_points(struct kap_input_log *log, int64_t time_ns, const struct 
         put_entry(log, is_read ? KAP_ENTRY_POINTS : KAP_ENTRY_UNREAD, time_ns, blocks.spans, blocks.points);
     }
     log->waiting_points += points->n;
+    log->stats.complete_after_ns = KAP_MIN(log->stats.complete_after_ns, time_ns);
 }
 
 static void refuse_until(struct kap_input_log *log, int64_t until_ns, enum reason reason)
@@ -125,6 +126,7 @@ static void spend(struct kap_input_log *log, size_t points, int64_t now_ns)
 static void count_left_out(struct kap_input_log *log, uint64_t points, int64_t now_ns)
 {
     log->stats.left_out += points;
+    log->stats.complete_after_ns = INT64_MAX;
     log->left_out_ns = now_ns;
 }
 
@@ -237,7 +239,10 @@ static void apply_limits(struct kap_input_log *log)
     kap_lock(&log->lock);
     log->stats.bytes = kap_seglog_bytes(all);
     log->stats.segments = all->n;
-    log->stats.first_ns = all->n && !kap_segment_is_empty(all->v) ? all->v[0].oldest_ns : 0;
+    const int64_t first_ns = all->n && !kap_segment_is_empty(all->v) ? all->v[0].oldest_ns : 0;
+    if (log->stats.first_ns && first_ns != log->stats.first_ns) /* Segments were deleted. */
+        log->stats.complete_after_ns = KAP_MAX(log->stats.complete_after_ns, first_ns ? first_ns : INT64_MAX);
+    log->stats.first_ns = first_ns;
     kap_unlock(&log->lock);
 }
 

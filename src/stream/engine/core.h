@@ -40,6 +40,7 @@ struct kap_ingress { /* points of one measurement of one source */
 struct kap_ingress_db { /* a database and policy; lives as long as the engine */
     struct kap_source source;
     _Atomic uint64_t workers;        /* bit set: that worker runs something that wants it */
+    _Atomic bool has_unlogged;       /* The input log lacks statistics that no task was reading. */
     uint32_t users[KAP_WORKERS_MAX]; /* under ingress_dbs_lock */
     struct kap_map *by_name;         /* kap_ingress by address of the name; under ingress_lock */
     struct kap_ingress *first, **last;
@@ -274,6 +275,7 @@ void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t);
 /* On the worker: fires the timers that are due before an entry of a cluster. */
 void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *at);
 void kap_worker_fire_until(struct kap_worker *w, int64_t clock_ns);
+void kap_worker_fire_task(struct kap_worker *w, struct kap_task *t, int64_t clock_ns); /* each one, however overdue */
 void kap_worker_forget_series(struct kap_worker *w, uint32_t id);
 /* On the worker: false if the task reads no point of the series. */
 bool kap_worker_may_feed(const struct kap_task *t, const struct kap_series *s);
@@ -324,8 +326,11 @@ int64_t kap_engine_now(const struct kap_engine *e);
 
 /* recovery.c */
 int64_t kap_recovery_position(const struct kap_recovery *r); /* the time of its last entry */
-/* On the worker of the task, before its held input. */
-void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);
+/* See kap_node_gets_input_since(). The recovery and the held points have all input of the task after this time. 0: that is not
+ * known for any time. */
+int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_held *held);
+/* On the worker of the task, before its held input, which begins at `until_ns` by the clock of the entries. */
+void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, int64_t until_ns);
 
 /* input.c */
 void kap_input_done(struct kap_input *in); /* NULL is fine */

@@ -273,8 +273,11 @@ void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_he
 {
     const struct part *p = &held->hold->parts[w->number];
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
-    kap_recovery_feed(w, t, held);
-    for (size_t i = first_behind(p, held->since); i < p->n; i++) {
+    size_t first = first_behind(p, held->since);
+    while (first < p->n && is_contained(held, &p->v[first]))
+        first++;
+    kap_recovery_feed(w, t, held, first < p->n ? p->v[first].clock_ns : w->at.clock_ns);
+    for (size_t i = first; i < p->n; i++) {
         const struct held *v = &p->v[i];
         if (may_read(t, v->name) && !is_contained(held, v)) {
             if (lines.n == 0)

@@ -382,8 +382,10 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
     in->at = (struct kap_entry_time){ 0 };
     in->began_ns = kap_clock_wall(e->clock);
     const bool is_read = atomic_load(&en->workers) != 0;
-    in->is_for_log = e->log.add && (is_read || !w->is_own ||
-                                    w->is_looped); /* statistics would keep the disk of an idle server busy */
+    const bool is_unread_statistics = !is_read && w->is_own && !w->is_looped;
+    if (is_unread_statistics) /* They would keep the disk of an idle server busy. */
+        en->has_unlogged = true;
+    in->is_for_log = e->log.add && !is_unread_statistics;
     in->is_logged = in->is_for_log && e->log.wants(e->log.ctx);
     in->discard = !is_read && !in->is_logged && !w->is_ordered;
     age_series(e, in->began_ns);

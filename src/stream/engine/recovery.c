@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/timeouts.h"
 #include "stream/engine/core.h"
+#include "stream/engine/held_input.h"
 #include "stream/runtime/point_set.h"
 
 #include <stdatomic.h>
@@ -31,7 +32,8 @@ struct kap_recovery {
     size_t n, cap, bytes;
     uint32_t last_series_id; /* the highest one */
     bool has_moved;
-    int64_t after_ns; /* with has_moved: it has all points after this position */
+    int64_t after_ns;          /* with has_moved: it has all points after this position */
+    int64_t complete_after_ns; /* 0: it may have gaps anywhere */
     /* By series: the place of its last point that is dated before the previous one. NULL: there is no such point. */
     uint64_t *stepped_back;
     bool is_missed;                  /* see kap_recovery_of_missed() */
@@ -144,6 +146,20 @@ void kap_recovery_set_moved(struct kap_recovery *r, int64_t after_ns)
 {
     r->has_moved = true;
     r->after_ns = after_ns;
+}
+
+void kap_recovery_set_complete(struct kap_recovery *r, int64_t after_ns)
+{
+    r->complete_after_ns = KAP_MAX(KAP_MAX(after_ns, r->after_ns), r->ndropped ? r->v[0].time_ns : 0);
+}
+
+int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_held *held)
+{
+    const int64_t after_ns = held->recovery && held->position_ns && held->hold ? held->recovery->complete_after_ns : 0;
+    for (size_t i = 0; i < t->ningress_dbs; i++)
+        if (t->ingress_dbs[i]->has_unlogged)
+            return 0;
+    return after_ns && kap_hold_complete(held) ? after_ns : 0;
 }
 
 bool kap_recovery_continues(const struct kap_recovery *r, int64_t position_ns)
@@ -281,6 +297,18 @@ static bool feed_point(struct kap_worker *w, struct kap_task *t, const struct ka
     return t->shard != NULL;
 }
 
+/* Only `stats` nodes have timers in the past. False: the task has failed. */
+static bool feed_time(struct kap_worker *w, struct kap_task *t, enum kap_recovery_phase phase, int64_t until_ns)
+{
+    if (!t->shard->complete_after_ns)
+        return true;
+    kap_shard_set_recovery(t->shard, phase, false);
+    kap_worker_fire_task(w, t, until_ns);
+    if (t->shard)
+        kap_shard_set_recovery(t->shard, KAP_RECOVERY_NONE, false);
+    return t->shard != NULL;
+}
+
 static bool was_read(const struct kap_point_set *read, const struct record *record, size_t i)
 {
     struct kap_line_room room;
@@ -295,11 +323,11 @@ enum { UNKNOWN, WANTED, UNWANTED };
 static inline bool reads_series(const struct kap_task *t, const struct kap_line_point *p, uint8_t *by_id)
 {
     if (by_id[p->series_id] == UNKNOWN)
-        by_id[p->series_id] = kap_worker_may_feed(t, p->series) ? WANTED : UNWANTED;
+        by_id[p->series_id] = t->is_counted || kap_worker_may_feed(t, p->series) ? WANTED : UNWANTED;
     return by_id[p->series_id] == WANTED;
 }
 
-static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const struct kap_held *held)
+static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, int64_t until_ns)
 {
     const struct kap_recovery *r = held->recovery;
     KAP_AUTO_FREE uint8_t *by_id = KAP_ARRAY(uint8_t, (size_t)r->last_series_id + 1);
@@ -309,14 +337,17 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
         if (record->time_ns <= after_ns || !reads_database(t, record))
             continue;
         kap_progress_made();
+        if (!feed_time(w, t, phase_of(held, k), record->time_ns))
+            return;
         for (size_t i = 0; i < record->batch.n; i++)
             if (reads_series(t, &record->batch.points[i], by_id) && !(held->read && was_read(held->read, record, i)) &&
                 !feed_point(w, t, held, k, i))
                 return;
     }
+    (void)feed_time(w, t, KAP_RECOVERY_MOVED, until_ns);
 }
 
-void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held)
+void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, int64_t until_ns)
 {
     if (!held->recovery || !t->shard)
         return;
@@ -324,5 +355,5 @@ void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct ka
         for (size_t i = 0; i < held->recovery->n; i++)
             kap_worker_feed(w, t, &held->recovery->v[i].batch);
     else if (held->position_ns)
-        feed_checkpoint(w, t, held);
+        feed_checkpoint(w, t, held, until_ns);
 }

@@ -215,6 +215,7 @@ static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task 
     if (opts->snapshot.n == 0)
         return open_without_state(e, t, opts, err);
     KAP_TRY(new_shard(e, t, opts, err));
+    t->shard->complete_after_ns = kap_recovery_complete_after(t, &opts->held);
     if (load_snapshot(t, opts, &damage) == KAP_OK)
         return KAP_OK;
     kap_log(KAP_LOG_WARN, "kapacitor", "task starts without state: its snapshot cannot be used",
@@ -255,7 +256,7 @@ static void run_add(struct kap_worker *w, struct kap_msg *m)
         if (a->held->hold)
             kap_hold_feed(w, a->t, a->held);
         else
-            kap_recovery_feed(w, a->t, a->held);
+            kap_recovery_feed(w, a->t, a->held, 0);
         if (a->t->shard) /* else it has failed */
             a->t->shard->overlaps = false;
         if (a->held->read && a->t->shard)
@@ -323,6 +324,7 @@ static enum kap_status open_task(struct kap_engine *e, const struct kap_task_opt
         task_free(t);
         return st;
     }
+    find_entrances(e, t, opts->dbrps, opts->ndbrps);
     st = open_shard(e, t, opts, err);
     if (opts->opened && !opts->opened(opts->opened_ctx, held) && st == KAP_OK)
         st = kap_fail(err, KAP_ESTATE, "the task is not wanted any more");
@@ -332,7 +334,6 @@ static enum kap_status open_task(struct kap_engine *e, const struct kap_task_opt
         return st;
     }
     find_branches(t);
-    find_entrances(e, t, opts->dbrps, opts->ndbrps);
     *ret = t;
     return KAP_OK;
 }
@@ -463,7 +464,7 @@ static void run_recovery(struct kap_worker *w, void *ctx)
 {
     const struct recovering *r = ctx;
     kap_worker_add_task(w, r->t);
-    kap_recovery_feed(w, r->t, r->held);
+    kap_recovery_feed(w, r->t, r->held, 0);
     kap_worker_remove_task(w, r->t);
 }
 
@@ -471,8 +472,10 @@ enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_o
                                    int64_t *ret_position_ns, struct kap_error *err)
 {
     struct kap_task *t;
-    struct kap_held held = opts->held;
-    KAP_TRY(open_task(e, opts, &held, &t, err));
+    struct kap_task_options alone = *opts;
+    alone.held.hold = NULL;
+    struct kap_held held = alone.held;
+    KAP_TRY(open_task(e, &alone, &held, &t, err));
     t->worker = idlest(e);
     kap_worker_call(t->worker, run_recovery, &(struct recovering){ t, &held });
     const bool has_failed = atomic_load(&t->shard->failed);

@@ -185,6 +185,15 @@ void kap_worker_fire_until(struct kap_worker *w, int64_t clock_ns)
     }
 }
 
+void kap_worker_fire_task(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
+{
+    for (int64_t at_ns; t->shard && (at_ns = kap_shard_next_timer(t->shard)) && at_ns <= clock_ns;) {
+        const int64_t before_ns = kap_pin_time(at_ns);
+        fire(w, t, at_ns);
+        (void)kap_pin_time(before_ns);
+    }
+}
+
 void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *at)
 {
     const int64_t back_ns = (w->at.clock_ns ? w->at.clock_ns : kap_clock_wall(w->engine->clock)) - at->clock_ns;

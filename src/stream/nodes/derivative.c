@@ -200,7 +200,8 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     struct kap_snap r;
     KAP_TRY(kap_snap_reader_since(&r, data, 1, SNAPSHOT_VERSION, err));
     if (!kg) {
-        s->goes_on = kap_stats_go_on(s->stats_ns, kap_snap_get_i64(&r), kap_node_now(n));
+        const int64_t saved_ns = kap_snap_get_i64(&r);
+        s->goes_on = s->stats_ns && kap_stats_go_on(n, kap_node_graph(n)->parents[0], saved_ns);
         return kap_snap_end(&r, err);
     }
     if (s->stats_ns && !s->goes_on)

@@ -1,4 +1,5 @@
 #include "stream/nodes/stats.h"
+#include "stream/nodes/from.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
@@ -145,7 +146,7 @@ static enum kap_status load_state(struct kap_node *n, struct state *s, struct ka
     const int64_t interval_ns = ((const struct config *)kap_node_config(n))->interval_ns;
     const int64_t saved_ns = kap_snap_get_i64(r);
     s->ticks_before = kap_snap_get_u64(r);
-    s->goes_on = kap_stats_go_on(interval_ns, saved_ns, kap_node_now(n));
+    s->goes_on = kap_stats_go_on(n, kap_node_graph(n), saved_ns);
     s->kept_placeholder = r->version == PLACEHOLDER_VERSION;
     s->has_placeholder = s->kept_placeholder ||
                          !s->goes_on; /* it may have been reported since, unless there are groups */
@@ -175,9 +176,26 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     return kap_snap_end(&r, err);
 }
 
-bool kap_stats_go_on(int64_t interval_ns, int64_t saved_ns, int64_t now_ns)
+/* Whether the node emits the same in a recovery as it has live. Nodes that wait for the clock or for a response do not, nor do
+ * those with outputs. Their counts would be too low, and a deadman would alert. */
+static bool emits_in_recovery(const struct kap_graph_node *node)
 {
-    return now_ns >= saved_ns && now_ns - saved_ns <= interval_ns / 100;
+    for (; node->nparents == 1; node = node->parents[0]) {
+        const struct kap_node_run *run = node->type->run;
+        const bool waits = node->type == &kap_node_from ? ((const struct kap_from *)node->config)->lateness_ns > 0
+                                                        : run && (run->timer || run->wake);
+        if (waits || (run && run->on_past != KAP_PAST_RUNS))
+            return false;
+    }
+    return node->type == &kap_node_stream;
+}
+
+bool kap_stats_go_on(const struct kap_node *n, const struct kap_graph_node *stats, int64_t saved_ns)
+{
+    const struct config *c = stats->config;
+    const int64_t now_ns = kap_node_now(n);
+    return now_ns >= saved_ns && (now_ns - saved_ns <= c->interval_ns / 100 ||
+                                  (kap_node_gets_input_since(n, saved_ns) && emits_in_recovery(c->source)));
 }
 
 int64_t kap_stats_interval(const struct kap_graph_node *node)

@@ -4,6 +4,8 @@
 
 #include "lang/pipeline/graph.h"
 
+struct kap_node;
+
 /* Adds a stats source about `node` to the graph, and a noop below the node when it has no children. */
 enum kap_status kap_stats_add(struct kap_graph_node *node, int64_t interval_ns, bool align, struct kap_graph_node **ret,
                               struct kap_error *err);
@@ -14,8 +16,8 @@ int64_t kap_stats_interval(const struct kap_graph_node *node);
 /* The node that a stats node counts; NULL: it is another kind. */
 const struct kap_graph_node *kap_stats_source(const struct kap_graph_node *node);
 
-/* Whether an interval can be judged though the state of its beginning was saved and loaded meanwhile: the task was away for
- * a hundredth of it at most, as when it is defined anew. Otherwise points may have been missed. */
-bool kap_stats_go_on(int64_t interval_ns, int64_t saved_ns, int64_t now_ns);
+/* While `n` is loaded: whether the stats node can report the interval in which the state was saved. It can if it will count all
+ * points since then, or if the task was away for a hundredth of an interval at most, as in a reload. */
+bool kap_stats_go_on(const struct kap_node *n, const struct kap_graph_node *stats, int64_t saved_ns);
 
 #endif

@@ -47,6 +47,12 @@ bool kap_node_recovers(const struct kap_node *n)
     return kap_node_is_replaying(n) || n->shard->first->overlaps;
 }
 
+bool kap_node_gets_input_since(const struct kap_node *n, int64_t time_ns)
+{
+    const int64_t after_ns = n->shard->first->complete_after_ns;
+    return after_ns && time_ns >= after_ns;
+}
+
 bool kap_node_has_replicas(const struct kap_node *n)
 {
     return n->shard->first->has_replicas;
@@ -417,8 +423,10 @@ int64_t kap_shard_fire(struct kap_shard *s, int64_t now_ns)
         kap_free(t);
         kap_counter_add(&s->moves, 1);
         kap_progress_made();
+        s->watched = s->recovery != KAP_RECOVERY_NONE;
         if (n->run->timer)
             n->run->timer(n, n->state, id, now_ns);
+        s->watched = false;
         kap_arena_reset(s->scratch);
     }
     return kap_shard_next_timer(s);

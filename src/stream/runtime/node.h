@@ -241,6 +241,9 @@ bool kap_node_has_replicas(const struct kap_node *n);       /* other members may
 bool kap_node_continues_replica(const struct kap_node *n);  /* the task began with the state of another member */
 bool kap_node_is_replaying(const struct kap_node *n);       /* the present message is from the input log */
 bool kap_node_recovers(const struct kap_node *n); /* it is, or another replica may have had it before a reload */
+/* While the node is loaded: the task will get all its input since that time, and timers that are set to the past will fire
+ * between the same points as they would have. */
+bool kap_node_gets_input_since(const struct kap_node *n, int64_t time_ns);
 const struct kap_services *kap_node_services(const struct kap_node *n);
 void *kap_node_first_state(const struct kap_node *n); /* its state in the first lane, which outlives the others */
 struct kap_groups *kap_node_groups(const struct kap_node *n);

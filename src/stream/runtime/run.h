@@ -107,6 +107,7 @@ struct kap_shard {
     enum kap_recovery_phase recovery;
     bool is_overtaken;         /* in a recovery: a later point of the present one's series has an earlier time */
     bool overlaps;             /* see kap_held.overlaps; of the first */
+    int64_t complete_after_ns; /* see kap_node_gets_input_since(); 0: there is no such time */
     int64_t queried_ns;        /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */
     int64_t tick_ns;           /* of a batch task: that of the answer which it processes; 0: there is none */
     unsigned answers;          /* of a batch task: those that it has had only a part of so far */

@@ -421,6 +421,7 @@ TEST(the_oldest_segments_go_by_size)
     }
     KAP_AUTO_FREE char *old = read_lines("m", 0, 190), *new = read_lines("m", 299, 299);
     assert_true(!*old && *new);
+    assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, kap_input_log_stats(w.log).first_ns);
     close_log(&w);
 }
 
@@ -451,13 +452,16 @@ TEST(points_above_the_rate_are_left_out_with_a_warning)
     open_log(&w, 1 << 30, 0);
     add(&w, "m v=1 1");
     warns(&w, NULL);
+    assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, 0);
     kap_input_log_leave_out(w.log, KAP_INPUT_LOG_BURST_POINTS + 2 * KAP_INPUT_LOG_POINTS_A_SECOND);
     now_ns += KAP_S;
     assert_false(kap_input_log_wants(w.log));
     add(&w, "m v=2 2");
     warns(&w, "more than 200000 arrive in a second");
+    assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, INT64_MAX);
     now_ns += KAP_MINUTE;
     add(&w, "m v=3 3");
+    assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, kap_input_log_stats(w.log).last_ns);
     warns(&w, NULL);
     has("m v=1 1\nm v=3 3\n");
     close_log(&w);
@@ -491,6 +495,7 @@ TEST(a_full_disk_costs_the_points_of_that_time)
     assert_int_equal(kap_input_log_stats(w.log).left_out, 1);
     now_ns += 2 * KAP_S;
     add(&w, "n v=4 4");
+    assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, kap_input_log_stats(w.log).last_ns);
     close_log(&w);
     assert_int_equal(goes_on_with("m v=1 1\nn v=4 4\nm v=3 3\n"), 0);
 }

@@ -1286,6 +1286,8 @@ int main(void)
         cmocka_unit_test(a_suspect_that_does_not_refute_fails_after_four_seconds_in_a_small_cluster),
         cmocka_unit_test(a_refutation_ends_a_suspicion),
         cmocka_unit_test(confirmations_shorten_the_suspicion),
+        cmocka_unit_test(unreachable_members_fail_after_four_seconds_without_other_accusers),
+        cmocka_unit_test(an_unreachable_member_can_refute_the_suspicion),
         cmocka_unit_test(a_member_that_nobody_has_suspected_can_refute_its_death),
         cmocka_unit_test(dead_from_itself_is_left_and_from_another_failed),
         cmocka_unit_test(a_failed_member_is_remembered_after_the_table_forgot_it_and_pinged),

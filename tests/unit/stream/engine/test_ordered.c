@@ -5,6 +5,7 @@
 #include "seeded.h"
 #include "stream/engine/held_input.h"
 #include "stream/engine/ordered.h"
+#include "stream/engine/recovery.h"
 
 #include <stdatomic.h>
 
@@ -324,6 +325,78 @@ TEST(a_task_with_the_state_of_another_member_has_its_output)
     for_seeds(20, check_transfer);
 }
 
+/* ---- tasks whose member has failed ---- */
+
+static struct kap_recovery *recovery_of(struct member *m, const struct entry *from, const struct entry *end)
+{
+    struct kap_recovery *r = kap_recovery_new(m->engine);
+    struct kap_line_parser *parser = kap_line_parser_new();
+    struct kap_error err;
+    for (; from < end; from++) {
+        struct kap_line_batch b = { 0 };
+        OK(kap_line_parse(parser, kap_recovery_cache(r), kap_recovery_source(r, db_rp.db, db_rp.rp),
+                          kap_str(from->lines), &(struct kap_line_options){ .unit_ns = 1 }, &b, &err),
+           &err);
+        kap_recovery_add(r, START_NS + from->ms * KAP_MS, &b);
+    }
+    kap_line_parser_free(parser);
+    kap_recovery_set_moved(r, 0);
+    (void)kap_recovery_finish(r);
+    return r;
+}
+
+/* Whether the task has the output of one that has run on. Its input log is complete after `complete_ms`. */
+static bool moves_unchanged(struct kap_random *r, const char *script, int64_t complete_ms)
+{
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    struct entry entries[ENTRIES];
+    struct kap_error err;
+    int64_t position_ns;
+    make_entries(r, entries);
+    const struct entry *saved = entries + 5 + kap_random_below(r, 5), *held = saved + 20,
+                       *started = held + kap_random_below(r, 5);
+    struct member *first = member_with(script, 1, 0), *second = member_new(2, -7 * KAP_S);
+    apply_to_both(first, second, entries, saved);
+    OK(kap_engine_take(first->engine, KAP_STR("t"), &state, NULL, &position_ns, &err), &err);
+    kap_buf_reset(&first->out);
+    apply_to_both(first, second, saved, held);
+    struct kap_hold *hold = kap_engine_hold(second->engine, &db_rp, 1, 1 << 20);
+    const uint32_t since = kap_hold_mark(hold);
+    struct kap_recovery *recovery = recovery_of(second, entries, held);
+    kap_recovery_set_complete(recovery, START_NS + complete_ms * KAP_MS);
+    apply_to_both(first, second, held, started);
+    start(second, script,
+          (struct kap_task_options){
+              .snapshot = kap_buf_str(&state),
+              .held = { .hold = hold, .since = since, .recovery = recovery, .position_ns = position_ns } });
+    kap_hold_free(hold);
+    kap_recovery_unref(recovery);
+    apply_to_both(first, second, started, entries + ENTRIES);
+    settle(first);
+    settle(second);
+    assert_true(first->out.n > 0);
+    const bool is_equal = kap_str_eq(kap_buf_str(&second->out), kap_buf_str(&first->out));
+    member_free(first);
+    member_free(second);
+    return is_equal;
+}
+
+static void check_move(struct kap_random *r)
+{
+    const char *const counts = FROM "|stats(100ms)|derivative('emitted').unit(1s).nonNegative()|gather()";
+    assert_true(moves_unchanged(r, scripts[1], 0));
+    assert_true(moves_unchanged(r, "stream|stats(1s)|gather()\n" FROM ".where(lambda: \"host\" == 'a')", 0));
+    assert_true(moves_unchanged(r, counts, 0));
+    /* These leave the intervals out, as their counts could be too low. */
+    assert_false(moves_unchanged(r, counts, 60000));
+    assert_false(moves_unchanged(r, FROM "|barrier().idle(1s)|stats(100ms)|gather()", 0));
+}
+
+TEST(stats_report_the_intervals_since_the_checkpoint_if_the_input_log_is_complete)
+{
+    for_seeds(20, check_move);
+}
+
 int main(void)
 {
     size_t n = 0;
@@ -337,6 +410,7 @@ int main(void)
         cmocka_unit_test(the_end_of_the_order_returns_to_the_local_clock),
         cmocka_unit_test(the_output_is_the_same_however_ticks_are_placed),
         cmocka_unit_test(a_task_with_the_state_of_another_member_has_its_output),
+        cmocka_unit_test(stats_report_the_intervals_since_the_checkpoint_if_the_input_log_is_complete),
     };
     return RUN_TESTS(tests);
 }
