@@ -217,7 +217,7 @@ static void *accept_event(void *ctx, const struct kap_delivery_event *e, struct 
 
 /* The table decides the previous level. It differs from that of the alert node after a silence, or in a topic that gets only some
  * of the events. */
-static void amend(void *ctx, const struct kap_delivery_event *e, char *blob)
+static void set_previous(void *ctx, const struct kap_delivery_event *e, char *blob)
 {
     const struct kap_event *ev = e->form;
     if ((int32_t)ev->previous != e->previous)
@@ -454,7 +454,7 @@ void alerts_delivery_new(struct kap_alerts *a)
                                         .encode = encode,
                                         .decode = decode_to_deliver,
                                         .accept = accept_event,
-                                        .amend = amend,
+                                        .set_previous = set_previous,
                                         .latest = latest,
                                         .is_open = is_open,
                                         .is_superseded = is_superseded,

@@ -134,8 +134,8 @@ struct kap_delivery_io {
      * external handlers; only the leader's list is used. Returns the form: ev->form, or a new one made of ev->blob;
      * NULL: it cannot be read. */
     void *(*accept)(void *ctx, const struct kap_delivery_event *ev, struct kap_delivery_handlers *ret);
-    /* Writes what `accept` has changed in the form into a copy of ev->blob, which outlives the form. May be NULL. */
-    void (*amend)(void *ctx, const struct kap_delivery_event *ev, char *blob);
+    /* Writes the previous level that `accept` has given the form into a copy of ev->blob, which outlives the form. May be NULL. */
+    void (*set_previous)(void *ctx, const struct kap_delivery_event *ev, char *blob);
     /* a form made of ev->blob; NULL: it cannot be read */
     void *(*decode)(void *ctx, const struct kap_delivery_event *ev);
     /* the form of the ID's latest event, or NULL */

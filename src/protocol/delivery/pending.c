@@ -106,8 +106,8 @@ struct pending *pending_add(struct kap_delivery *d, struct chain *c, const struc
     e->ev.note = KAP_STR("");
     memcpy(blob, ev->blob.p, ev->blob.n);
     e->ev.blob = kap_strn(blob, ev->blob.n);
-    if (ev->form && d->io.amend)
-        d->io.amend(d->io.ctx, ev, blob);
+    if (ev->form && d->io.set_previous)
+        d->io.set_previous(d->io.ctx, ev, blob);
     e->chain = c;
     e->ev.topic = chain_topic(e->chain);
     e->ev.id = chain_id(e->chain);
