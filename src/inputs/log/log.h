@@ -53,9 +53,9 @@ struct kap_input_log_stats {
     uint64_t points, left_out; /* since the start */
     uint64_t bytes, segments;
     int64_t first_ns, last_ns; /* when its oldest and newest entries were added; 0: it has none */
-    int64_t
-        complete_after_ns; /* It has all points that this process has given it after this time; INT64_MAX: it leaves them out. */
-    int64_t tick_ns; /* see kap_input_log_note_tick(); 0: it has none */
+    int64_t tick_ns;           /* see kap_input_log_note_tick(); 0: it has none */
+    /* It has all points that this process has given it after this time. INT64_MAX: it is leaving points out. */
+    int64_t complete_after_ns;
 };
 struct kap_input_log_stats kap_input_log_stats(struct kap_input_log *log);
 /* Appends why points were left out in the last minute. False: none were. */

@@ -155,11 +155,13 @@ void kap_recovery_set_complete(struct kap_recovery *r, int64_t after_ns)
 
 int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_held *held)
 {
-    const int64_t after_ns = held->recovery && held->position_ns && held->hold ? held->recovery->complete_after_ns : 0;
+    /* A task that was filled skips the points that it has read, and `stats` nodes have not counted those. */
+    if (!held->recovery || !held->recovery->complete_after_ns || !held->position_ns || !held->hold || held->read)
+        return 0;
     for (size_t i = 0; i < t->ningress_dbs; i++)
         if (t->ingress_dbs[i]->has_unlogged)
             return 0;
-    return after_ns && kap_hold_complete(held) ? after_ns : 0;
+    return kap_hold_complete(held) ? held->recovery->complete_after_ns : 0;
 }
 
 bool kap_recovery_continues(const struct kap_recovery *r, int64_t position_ns)

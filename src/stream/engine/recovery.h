@@ -34,11 +34,11 @@ size_t kap_recovery_finish(struct kap_recovery *r); /* after the last points; re
 /* Before kap_recovery_finish(): it is for tasks whose member is gone, so the outputs of its last KAP_MOVE_NS may be lost, and not
  * only those of two seconds. It has the points after the position `after_ns`. */
 void kap_recovery_set_moved(struct kap_recovery *r, int64_t after_ns);
-/* Its log has no gap after this position, and positions since then are the times of their entries. So `stats` nodes
- * report the intervals since their checkpoints. */
-void kap_recovery_set_complete(struct kap_recovery *r, int64_t after_ns);
-/* It is for such tasks, and has all points since a checkpoint with this position. NULL: false. */
+/* It is such a one, and has all points since a checkpoint with this position. NULL: false. */
 bool kap_recovery_continues(const struct kap_recovery *r, int64_t position_ns);
+/* After kap_recovery_finish(): its log has no gap after this position, and the later positions are the times of their entries.
+ * So `stats` nodes report the intervals since their checkpoints. */
+void kap_recovery_set_complete(struct kap_recovery *r, int64_t after_ns);
 /* Points that no task has had. Tasks process all of them as live ones. Copies them. */
 struct kap_recovery *kap_recovery_of_missed(struct kap_engine *e, struct kap_point *const *points, size_t n);
 /* Runs a task on opts->held.recovery alone, and appends its state. *ret_position_ns: of this state. */

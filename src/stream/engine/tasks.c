@@ -473,7 +473,7 @@ enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_o
 {
     struct kap_task *t;
     struct kap_task_options alone = *opts;
-    alone.held.hold = NULL;
+    alone.held.hold = NULL; /* Its nodes must not expect the held points. */
     struct kap_held held = alone.held;
     KAP_TRY(open_task(e, &alone, &held, &t, err));
     t->worker = idlest(e);
