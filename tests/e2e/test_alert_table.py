@@ -122,6 +122,7 @@ class Commands(Table):
         self.write('a', 99)  # the problem lasts, and is a new occurrence without the acknowledgement
         wait_for('the first step again', lambda: self.levels('ann') == self.levels('pager') == ['CRITICAL', 'OK', 'CRITICAL'])
         self.on_all('it is free', lambda a: a['state'] == 'free')
+        self.assertIn('"by" is missing', self.members[0].client('kapacitor', 'alerts', 'ack', 't/a', check=False)[1])
         self.members[0].client('kapacitor', 'alerts', 'ack', '-by', 'ann', '-for', '2s', 't/a')
         wait_for('the acknowledgement expires', lambda: len(self.levels('ann')) == 4)
         self.assertEqual((self.levels('ben'), self.levels('eva')), (['CRITICAL', 'OK'],) * 2)
