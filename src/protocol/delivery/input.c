@@ -129,8 +129,10 @@ static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, 
 {
     const int64_t now_ns = d->now + d->input.ahead_ns;
     const int64_t clock_ns = KAP_MAX(KAP_MIN(arrived_ns, now_ns), d->input.clock_ns);
-    /* A position that is ahead of the clock keeps moving, a little slower, as positions also measure spans of time. */
-    const int64_t passed_ns = KAP_MIN(clock_ns - d->input.clock_ns, CLOCK_JUMPS_NS);
+    /* A position that lies in the future keeps moving, a little slower than the clock, as positions also measure spans of time.
+     * One that a joining member has only raised to the present waits for the clock. */
+    const bool is_ahead = d->input.position_ns - now_ns > KAP_POSITION_AHEAD_NS;
+    const int64_t passed_ns = is_ahead ? KAP_MIN(clock_ns - d->input.clock_ns, CLOCK_JUMPS_NS) : 0;
     d->input.position_ns = KAP_MAX(d->input.position_ns + 1 + passed_ns - passed_ns / SLEW, clock_ns);
     d->input.clock_ns = clock_ns;
     struct kap_buf *entry = log_begin_entry(d, LOG_INPUT);
