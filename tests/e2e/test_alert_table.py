@@ -162,6 +162,27 @@ class Commands(Table):
         self.assertEqual(b.stop(), 0)
         self.assertEqual([d for sink in self.sinks.values() for d in sink.all() if d.member == 'serverB' and d.at > began], [])
 
+    def test_a_member_that_is_added_again_does_not_repeat_what_a_silence_held_back(self):
+        self.begin(('serverA', 'serverB', 'serverC'))
+        a, _, c = self.members
+        self.handler('t', 'post', 'post', {'url': self.url('post')})
+        self.rule()
+        self.write('a', 99)
+        wait_for('the alert is sent', lambda: self.levels('post') == ['CRITICAL'])
+        a.client('kapacitor', 'silence', 'add', '-topic', 't', '4s')
+        self.on_all('it is silenced', lambda alert: alert['state'] == 'silenced')
+        self.write('a', 0)
+        a.client('kapacitor-ctl', 'member', 'remove', c.member_id)
+        wait_for('it has disabled its task', lambda: c.get('/tasks/t')['status'] == 'disabled')
+        wait_for('the recovery is sent', lambda: self.levels('post') == ['CRITICAL', 'OK'])
+        a.write(f'm,host=a v=99 {time.time_ns()}')
+        wait_for('the next alert is sent', lambda: len(self.levels('post')) == 3)
+        a.client('kapacitor-ctl', 'member', 'add', c.rpc_address)
+        wait_one_view(self.members)
+        a.write(f'm,host=a v=0 {time.time_ns()}')
+        wait_for('its recovery is sent', lambda: self.levels('post')[-1] == 'OK')
+        self.assertEqual(self.levels('post'), ['CRITICAL', 'OK'] * 2)
+
     def restart_in_turn(self, members=None):
         for member in members or self.members:
             member.stop()

@@ -336,7 +336,7 @@ static void begin_to_rest(void *arg)
     struct kap_alerts *a = arg;
     alerts_read_all(a);
     if (a->standing == ALERTS_REMOVED)
-        a->standing = a->members > 1 ? ALERTS_OWN : ALERTS_RESTING;
+        a->standing = ALERTS_RESTING;
 }
 
 void kap_alerts_tasks_ended(struct kap_alerts *a)
@@ -463,8 +463,6 @@ struct kap_silences *kap_alerts_silences(struct kap_alerts *a)
 
 void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
 {
-    if (n > 1 && a->standing == ALERTS_RESTING)
-        a->standing = ALERTS_OWN;
     atomic_store(&a->members, n);
     kap_delivery_members(a->delivery, members, n);
     alerts_links_members(a);

@@ -50,7 +50,7 @@ struct kap_alerts {
     kap_mutex stored_lock;              /* for the next two members */
     struct kap_stored_silences *stored; /* NULL: silences are not removed */
     /* After its removal from a cluster, the alerts of this member are those of the others. It drops events until its
-     * tasks are disabled, and reviews no row until it has new alerts or other members. */
+     * tasks are disabled, and reviews no row until it has new alerts, or has merged its rows with those of other members. */
     enum { ALERTS_OWN, ALERTS_REMOVED, ALERTS_RESTING } standing;
     _Atomic bool decides;  /* kap_delivery_decides() */
     _Atomic bool is_woken; /* for the table, or it cannot be any more */

@@ -167,6 +167,9 @@ int64_t alerts_review(struct kap_alerts *a, int64_t now_ns)
     }
     if (!decides && !kap_delivery_stats(a->delivery).leads)
         kap_topics_follows(a->topics);
+    struct kap_str view[2];
+    if (a->standing == ALERTS_RESTING && a->members > 1 && kap_delivery_view(a->delivery, view, KAP_COUNT(view)) > 1)
+        a->standing = ALERTS_OWN;
     alerts_execute(a);
     const int64_t wait_ns = kap_topics_run(a->topics, decides && a->standing == ALERTS_OWN);
     return wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns;
