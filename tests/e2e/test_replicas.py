@@ -212,6 +212,26 @@ class Replicas(unittest.TestCase):
     def test_a_window_that_ends_with_a_brought_point_does_not_undo_a_later_event(self):
         self.check_brought_point('|window().periodCount(1).everyCount(1)')
 
+    def test_an_alert_that_both_sides_have_raised_has_one_series_of_reminders(self):
+        self.begin(changes='10s')
+        first, second = self.members
+        first.write(f'm,host=h v=0 {START - 1}', precision='s')
+        first.stop()
+        second.write(f'm,host=h v=1 {START + 1}', precision='s')
+        wait_for('its event', self.sink.all)
+        second.stop()
+        first.start()
+        for n in range(4):  # It gets data for a longer time, so its tasks continue.
+            first.write(f'm,host=h v=1 {START + n}', precision='s')
+            time.sleep(1)
+        wait_for('the other event', lambda: len(self.sink.all()) >= 2, 30)
+        second.start()
+        self.await_tasks()
+        for seconds in range(4, 5), range(5, 25):
+            first.write('\n'.join(f'm,host=h v=1 {START + n}' for n in seconds), precision='s')
+            self.sent(seconds.start)
+        self.assertEqual([d.event['duration'] // 10**9 for d in self.sink.all() if d.event['duration']], [10, 20])
+
     def check_brought_point(self, nodes=''):
         self.begin("|stateCount(lambda: TRUE).as('n')|httpOut('out')" + nodes)
         first, second = self.members

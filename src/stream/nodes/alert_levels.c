@@ -326,6 +326,14 @@ static bool is_behind_topic(const struct group *of, const struct latest *known)
     return known->time_ns > last_ns || (known->time_ns == last_ns && differs_from_topic(of, known));
 }
 
+/* The other side of a partition has raised the same alert at another time. The replica whose state this is has had points since,
+ * and keeps its own times. With the topic's times both replicas would send reminders. */
+static bool has_same_alert(const struct kap_node *n, const struct group *of, const struct latest *known)
+{
+    return kap_node_continues_replica(n) && of->restored && of->is == ALERTED && known->level == of->event_level &&
+           of->alerted->seen_ns >= known->time_ns;
+}
+
 static int64_t beginning_of(const struct latest *known)
 {
     const bool has_duration = known->duration_ns >= 0 && known->time_ns > INT64_MIN + known->duration_ns;
@@ -355,7 +363,7 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
         return true;
     if (alert_replays(n) && (time_ns <= known.time_ns || (of->restored && n->shard->is_overtaken)))
         return false;
-    if (is_ahead(n, s, &known, time_ns))
+    if (is_ahead(n, s, &known, time_ns) || has_same_alert(n, of, &known))
         return true;
     if (!is_behind_topic(of, &known)) {
         if (differs_from_topic(of, &known)) { /* The next event makes up for those that were lost. */
