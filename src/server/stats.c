@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timer.h"
-#include "stream/engine/engine.h"
+#include "stream/engine/recovery.h"
 
 struct kap_stats_service {
     const struct kap_config_stats *config;
@@ -50,6 +50,7 @@ enum kap_status kap_stats_service_new(const struct kap_config_stats *config, con
     s->config = config;
     s->api = api;
     s->httpd = h;
+    kap_engine_expect_statistics(api->engine, config->database, config->retention_policy);
     kap_timer_start(&s->timer, "stats", write_due, s, 0);
     *ret = s;
     return KAP_OK;

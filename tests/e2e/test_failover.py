@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""With `task-redundancy = 1`, the tasks of members that fail continue on the others.
+"""The tasks of members that fail continue in time, and a deadman evaluates the intervals in which its task did not run.
 
 usage: test_failover.py DEBUG_BUILD [RELEASE_BUILD]
 """
@@ -16,6 +16,7 @@ from cluster import Cluster, Failed, Feeder, Sink, identity, kill_together, wait
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 MOVE_SECONDS = 15  # KAP_MOVE_NS
+HOSTS = ('steady', 'before', 'during')
 DEADMAN = """stream|from().measurement('m').groupBy('host')|deadman(0.0, 1s).id('{{ index .Tags "host" }}').message('%s').post('%s')"""
 
 
@@ -23,19 +24,19 @@ class Failover(unittest.TestCase):
     maxDiff = None
     tests_per_part = 1
 
-    def start(self, size, script):
+    def start(self, size, script, redundancy=1):
         """Defines 24 tasks. Returns the members in the order of their numbers of tasks."""
         cluster = Cluster(BUILD, [f'server{n}' for n in range(size)], '[task]\n  snapshot-interval = "2s"\n')
         self.addCleanup(cluster.__exit__, None, None, None)
         members = cluster.members
         for member in members:
-            member.set_task_redundancy(1)
+            member.set_task_redundancy(redundancy)
         wait_one_view(cluster.start().join().members)
         self.tasks = {f't{n}' for n in range(24)}
         for task in self.tasks:
             members[0].post('/tasks', {'id': task, 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled',
                                        'script': script(task)})
-        wait_for('each task runs once', lambda: sorted(t for m in members for t in m.running()) == sorted(self.tasks))
+        wait_for('the tasks are placed', lambda: sorted(t for m in members for t in m.running()) == sorted([*self.tasks] * redundancy))
         return sorted(members, key=lambda m: len(m.running()))
 
     def test_a_single_survivor_runs_all_tasks_in_time(self):
@@ -50,19 +51,21 @@ class Failover(unittest.TestCase):
             member.kill(signal.SIGSTOP)
         wait_for('the survivor runs all tasks', lambda: survivor.running() == self.tasks, MOVE_SECONDS, 0.25)
 
-    def test_a_deadman_that_moves_sends_the_same_alerts_as_one_that_stays(self):
-        sink, hosts = Sink(), {'steady', 'before', 'during'}
+    def check_deadman(self, disturb, redundancy=1):
+        """Hosts fall silent around disturb(members, tasks). It returns the members that run, and leaves one task alone."""
+        sink, hosts = Sink(), set(HOSTS)
         self.addCleanup(sink.close)
-        *left, victim = self.start(3, lambda task: DEADMAN % (task, sink.url))
-        feeder = Feeder(left[:1], lambda: ''.join(f'm,host={host} v=1 {time.time_ns()}\n' for host in tuple(hosts)), 0.1)
+        members = self.start(3, lambda task: DEADMAN % (task, sink.url), redundancy)
+        feeder = Feeder(members[:1], lambda: ''.join(f'm,host={host} v=1 {time.time_ns()}\n' for host in tuple(hosts)), 0.1)
         self.addCleanup(feeder.stop)
-        stays = min(self.tasks - victim.running())
+        stays = min(members[1].running())
 
         def events(until='9'):
             """A delivery that was in progress may be repeated."""
             by_task = collections.defaultdict(list)
-            for delivery in {(d.event['message'], d.key): d for d in sink.all() if d.event['id'] and d.event['time'] <= until}.values():
-                by_task[delivery.event['message']].append(identity(delivery))
+            for delivery in {(d.event['message'], d.key): d for d in sink.all() if d.event['time'] <= until}.values():
+                if delivery.event['id'] in HOSTS:  # A task that starts before the data alerts without a host.
+                    by_task[delivery.event['message']].append(identity(delivery))
             return {task: sorted(by_task[task]) for task in self.tasks}
 
         def has(host, level, count=1):
@@ -71,15 +74,35 @@ class Failover(unittest.TestCase):
         hosts.remove('before')
         wait_for('a host is missed', lambda: has('before', 'CRITICAL', 2))
         hosts.remove('during')
-        victim.kill()
+        left = disturb(members, self.tasks - {stays})
         wait_for('another host is missed', lambda: has('during', 'CRITICAL'))
-        hosts.update({'before', 'during'})
+        hosts.update(HOSTS)
         wait_for('both hosts are back', lambda: has('before', 'OK') and has('during', 'OK'))
         until = max(event[1] for event in events()[stays])
-        wait_for('the tasks have moved', lambda: left[0].running() | left[1].running() == self.tasks, MOVE_SECONDS)
+        wait_for('the tasks run', lambda: {task for member in left for task in member.running()} == self.tasks, MOVE_SECONDS)
         with contextlib.suppress(Failed):  # The assertion shows the difference.
             wait_for('all tasks agree', lambda: len({tuple(got) for got in events(until).values()}) == 1)
         self.assertEqual(events(until), dict.fromkeys(self.tasks, events(until)[stays]))
+
+    def test_a_deadman_that_moves_misses_no_interval(self):
+        def kill(members, _):
+            members[-1].kill()
+            return members[:-1]
+        self.check_deadman(kill)
+
+    def test_a_deadman_whose_member_restarts_at_once_misses_no_interval(self):
+        def restart(members, _):
+            members[-1].kill()
+            members[-1].start()
+            return members
+        self.check_deadman(restart)
+
+    def test_a_deadman_that_is_reloaded_misses_no_interval(self):
+        def reload(members, tasks):
+            for task in sorted(tasks)[:6]:
+                members[0].client('kapacitor', 'reload', task)
+            return members
+        self.check_deadman(reload, redundancy=3)
 
 
 if __name__ == '__main__':

@@ -5,13 +5,12 @@
 #include "base/mem.h"
 #include "base/quarantine.h"
 #include "base/thread.h"
+#include "inputs/log/log.h"
 
 enum {
     FULL_BYTES = 8 << 20,    /* of entries that wait; then the leader is asked to add no more */
     STUCK_BYTES = 128 << 20, /* then they are dropped */
 };
-
-#define AHEAD_NS (10 * KAP_MS) /* Each join moves the position ahead of the clock by a millisecond. */
 
 /* ---- the queue ---- */
 
@@ -169,11 +168,22 @@ static bool is_set_aside(const struct kap_work *entry)
     return true;
 }
 
+/* Points whose position is not their time count as a gap too, as a recovery could not place the timers between them. */
+static void note_gap(struct kap_order *o, struct kap_str bytes, const struct kap_entry_time *at)
+{
+    const bool is_ahead = bytes.n && at->position_ns - at->clock_ns > KAP_POSITION_AHEAD_NS;
+    const bool is_partial = at->position_ns <= o->selection.partial_ns;
+    if (o->opts.log && (!o->has_entries || is_partial || is_ahead))
+        kap_input_log_note_gap(o->opts.log, at->position_ns);
+    o->has_entries = true;
+}
+
 void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, const struct kap_entry_time *at)
 {
     const int64_t run_ns = order_read_change(bytes);
     const struct kap_work entry = order_work_on(bytes, digest);
     KAP_WORK_ON(work, entry.kind, { entry.parts[0] }, entry.version);
+    note_gap(o, bytes, at);
     struct kap_input *in = run_ns || is_set_aside(&work) ? NULL : parse(o, bytes);
     if (in)
         await_room(o, in);
@@ -184,8 +194,6 @@ void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, con
     kap_engine_apply(o->opts.engine, in, at);
     o->applied_ns = at->position_ns;
     o->clock_ns = at->clock_ns;
-    if (at->position_ns - at->clock_ns > AHEAD_NS)
-        o->ahead_of_clock_ns = at->position_ns;
     kap_unlock(&o->known_lock);
     if (run_ns)
         kap_handover_change_is_due(o->handover, run_ns);
@@ -220,6 +228,7 @@ static void process(struct kap_order *o, struct order_item *item)
     case ITEM_ALONE:
         order_end_merge(o);
         forget_points(o);
+        o->has_entries = false;
         break;
     }
     order_continue_merge(o);

@@ -91,6 +91,18 @@ static void apply_missed(struct kap_order *o, struct order_response *r, const st
                                                   first->ahead_ns });
 }
 
+/* Only a member that has just started logs the missed points at their positions, as it has had no entries of another view. */
+static void continue_log(struct kap_order *o, const struct order_response *r, const struct kap_entry_time *first)
+{
+    o->has_entries = true;
+    if (!o->opts.log)
+        return;
+    if (o->merge.theirs && first->position_ns == o->first_ns && r->complete_after_ns <= o->applied_ns)
+        kap_input_log_resume(o->opts.log);
+    else
+        kap_input_log_note_gap(o->opts.log, first->position_ns);
+}
+
 void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first)
 {
     struct order_response response = { 0 };
@@ -104,6 +116,7 @@ void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first)
     m->until_ns = response.position_ns;
     m->apart_ns = response.apart_ns;
     m->are_all = response.knows_all;
+    continue_log(o, &response, first);
     if (m->theirs) {
         kap_handover_stop_replicas(o->handover);
         apply_missed(o, &response, first);

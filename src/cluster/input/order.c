@@ -274,14 +274,6 @@ static int64_t first_position(void *order)
     return ((const struct kap_order *)order)->first_ns;
 }
 
-static int64_t complete_after(void *order)
-{
-    const struct kap_order *o = order;
-    const int64_t first_ns = o->first_ns, joined_ns = o->joined_ns, partial_ns = o->selection.partial_ns,
-                  ahead_ns = o->ahead_of_clock_ns;
-    return KAP_MAX(KAP_MAX(first_ns, joined_ns), KAP_MAX(partial_ns, ahead_ns));
-}
-
 static int64_t loaded_responses(void *order)
 {
     return ((const struct kap_order *)order)->loaded_from_ns;
@@ -298,7 +290,6 @@ struct kap_handover_feed kap_order_feed(struct kap_order *o)
                                        is_in_step,
                                        position,
                                        first_position,
-                                       complete_after,
                                        loaded_responses,
                                        order_give_input,
                                        order_await_looped,

@@ -73,6 +73,7 @@ struct order_response {            /* zeroed at first */
     int64_t position_ns, clock_ns; /* of the latest entry that it covers */
     int64_t apart_ns;              /* up to here both members had the same input */
     bool knows_all;                /* see struct order_selection */
+    int64_t complete_after_ns;     /* It has all points after this position. */
     struct kap_str known;
     struct kap_reader entries; /* see order_next_entry() */
     struct kap_buf bytes;
@@ -114,16 +115,15 @@ struct kap_order {
     struct kap_delivery *delivery;
 
     _Atomic bool has_members;
-    _Atomic bool refuses;              /* forwarded databases, as this member is being removed */
-    _Atomic bool awaits_older;         /* a member of an older release runs */
-    _Atomic bool wants_tick;           /* a tick is on its way */
-    _Atomic unsigned epoch;            /* counts how often this member has entered or left a view */
-    _Atomic unsigned merged;           /* the epoch in which it has all input of its view */
-    _Atomic int64_t applied_ns;        /* the position of the latest entry that the engine was given */
-    _Atomic int64_t first_ns;          /* see kap_handover_feed.first_position */
-    _Atomic int64_t joined_ns;         /* the position of the first entry after this member has last joined a view */
-    _Atomic int64_t ahead_of_clock_ns; /* the latest position that was later than the time of its entry */
-    _Atomic int64_t loaded_from_ns;    /* see kap_handover_feed.loaded_responses */
+    _Atomic bool refuses;           /* forwarded databases, as this member is being removed */
+    _Atomic bool awaits_older;      /* a member of an older release runs */
+    _Atomic bool wants_tick;        /* a tick is on its way */
+    _Atomic unsigned epoch;         /* counts how often this member has entered or left a view */
+    _Atomic unsigned merged;        /* the epoch in which it has all input of its view */
+    _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
+    _Atomic int64_t first_ns;       /* see kap_handover_feed.first_position */
+    _Atomic int64_t joined_ns;      /* the position of the first entry after this member has last joined a view */
+    _Atomic int64_t loaded_from_ns; /* see kap_handover_feed.loaded_responses */
     _Atomic uint64_t sent, received, repeated, refused, joins, gaps, fetched;
     struct order_selection selection;
 
@@ -137,6 +137,7 @@ struct kap_order {
     bool runs;
     sem_t room;
     struct order_merge merge;
+    bool has_entries; /* since this server has had members; the input log has a gap before the first one */
 
     kap_mutex known_lock;    /* is held while an entry is passed on */
     struct kap_known *known; /* NULL: this server has no members */

@@ -1,7 +1,8 @@
 /* A member asks another one of its view for input that it lacks: the known points, and points of the input log.
  *
  *   request   kind, needs_all, after, position, until, selection
- *   response  position, time of that entry, position at which both parted, knows_all, known points, and entries with positions */
+ *   response  position, time of that entry, position at which both parted, knows_all, complete_after, known points,
+ *             and entries with positions */
 #include "cluster/input/order_impl.h"
 
 #include "base/data/packed.h"
@@ -116,10 +117,13 @@ enum kap_status order_give_input(void *order, struct kap_str to, struct kap_str 
     struct entries e = { .selection = r.selection };
     order_read_log(o, r.after_ns, KAP_MIN(r.until_ns, has.position_ns), add_points, &e);
     end_entry(&e);
+    const int64_t logged_after_ns = o->opts.log && !e.is_cut ? kap_input_log_stats(o->opts.log).complete_after_ns
+                                                             : INT64_MAX;
     kap_add_i64(out, e.is_cut && r.kind == ASK_POINTS ? e.last_ns : has.position_ns);
     kap_add_i64(out, has.clock_ns);
     kap_add_i64(out, has.apart_ns);
     kap_buf_addc(out, has.knows_all);
+    kap_add_i64(out, KAP_MAX(logged_after_ns, r.after_ns));
     kap_add_str(out, kap_buf_str(&known));
     kap_buf_add(out, kap_buf_str(&e.all));
     kap_buf_done(&e.all);
@@ -153,6 +157,7 @@ static enum kap_status ask_member(struct kap_order *o, const char *id, const str
     ret->clock_ns = kap_get_i64(&in, "time");
     ret->apart_ns = kap_get_i64(&in, "position");
     ret->knows_all = kap_get_byte(&in, "knows_all");
+    ret->complete_after_ns = kap_get_i64(&in, "position");
     ret->known = kap_get_bytes(&in, "points");
     ret->entries = in;
     return in.bad ? KAP_EIO : KAP_OK;

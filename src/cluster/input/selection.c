@@ -274,8 +274,8 @@ struct kap_recovery *order_recover(void *order, struct kap_str selection, int64_
     if (response.position_ns >= until_ns)
         add_entries(recovery, &response);
     order_response_done(&response);
-    kap_recovery_set_moved(recovery, r.after_ns);
-    if (kap_recovery_finish(recovery) > 0)
+    kap_recovery_set_moved(recovery);
+    if (kap_recovery_finish(recovery, r.after_ns) > 0)
         return recovery;
     kap_recovery_unref(recovery);
     return NULL;

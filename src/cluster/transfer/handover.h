@@ -28,8 +28,6 @@ struct kap_handover_feed {
     bool (*in_step)(void *ctx, struct kap_str with);
     int64_t (*position)(void *ctx);       /* of the latest entry that the engine was given */
     int64_t (*first_position)(void *ctx); /* of the first entry that this process has got from a leader; 0: none */
-    /* After this position the engine was given every entry whole, and the positions are the times of their entries. */
-    int64_t (*complete_after)(void *ctx);
     /* The responses to all requests for points from this position on were loaded from the input log; 0: none were. */
     int64_t (*loaded_responses)(void *ctx);
     /* Appends the answer to kap_handover_take_input() of another member. */

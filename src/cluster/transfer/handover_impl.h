@@ -35,6 +35,7 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     struct kap_holding *held;      /* NULL: the task cannot start anyway */
     struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no input log */
     struct kap_recovery *moved;    /* see recover_moved(); NULL: there is none */
+    bool is_fetched;               /* `moved` is from the input log of another member. */
     bool has_recovery;             /* the input log was read for one of these two */
     uint32_t since;                /* the mark at which it began to seek */
     kap_uuid donor;                /* "": none yet */

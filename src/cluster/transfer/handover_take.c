@@ -194,30 +194,22 @@ static struct kap_held held_after(const struct seeker *s, uint32_t mark)
                               .recovery = s->recovery };
 }
 
-static struct kap_recovery *read_own_log(const struct kap_handover_options *o, int64_t until_ns)
-{
-    struct kap_recovery *recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns, until_ns);
-    if (!recovery)
-        return NULL;
-    const int64_t given_after_ns = o->feed.complete_after(o->feed.ctx);
-    const int64_t kept_after_ns = kap_input_log_stats(o->log).complete_after_ns;
-    kap_recovery_set_complete(recovery, KAP_MAX(given_after_ns, kept_after_ns));
-    return recovery;
-}
-
 /* The task ran on a member that is gone. It continues from the copy of its checkpoint with the points that have arrived here
  * since. Tasks whose input is held since the same moment share these points. */
 static void recover_moved(struct kap_handover *h, struct seeker *s)
 {
+    const struct kap_handover_options *o = &h->opts;
     if (s->has_recovery || !s->held || s->is_new_run)
         return;
     struct kap_recovery *recovery = handover_recover_unselected(h, s->held_ns);
+    const bool is_fetched = recovery != NULL;
     if (!recovery)
-        recovery = read_own_log(&h->opts, s->held_ns);
+        recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns, s->held_ns);
     for (struct seeker *other = h->seekers; other; other = other->next) {
         if (other->started || other->has_recovery || other->held_ns != s->held_ns || other->is_new_run)
             continue;
         other->has_recovery = true;
+        other->is_fetched = is_fetched;
         other->moved = kap_recovery_ref(recovery);
     }
     kap_recovery_unref(recovery);
@@ -236,6 +228,8 @@ static void begin_alone(struct kap_handover *h, struct seeker *s)
         from.held.recovery = s->moved;
         from.held.after_ns = s->held_ns;
     }
+    if (from.held.recovery && !s->is_fetched)
+        from.held.complete_after_ns = kap_input_log_stats(h->opts.log).complete_after_ns;
     begin(h, s, &from);
     kap_lock(&h->lock);
     h->stats.from_checkpoint++;

@@ -118,6 +118,8 @@ void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct ka
         s->stop_ns = e->time_ns;
     else if (e->kind == KAP_ENTRY_TICK)
         set_tick(s, &(struct kap_reader){ .in = e->body });
+    else if (e->kind == KAP_ENTRY_COMPLETE_AFTER)
+        s->complete_after_ns = kap_get_i64(&(struct kap_reader){ .in = e->body }, "position");
     else if (e->kind == KAP_ENTRY_NAMES)
         add_names(s, at);
     else if (kap_entry_has_points(e))

@@ -34,6 +34,7 @@ enum kap_log_kind {
     KAP_ENTRY_RESPONSE = 7, /* to a request of a task: its key (8 bytes), and its status, a signed number */
     /* A position, a signed number: see kap_input_log_has_responses_from(). It holds within its segment. */
     KAP_ENTRY_RESPONSES_FROM = 8,
+    KAP_ENTRY_COMPLETE_AFTER = 9, /* likewise: see kap_input_log_stats.complete_after_ns */
 };
 
 struct kap_entry {
@@ -56,10 +57,11 @@ static inline bool kap_entry_has_points(const struct kap_entry *e)
 
 struct kap_log_summary { /* zeroed at first */
     uint64_t last_index;
-    int64_t first_ns, last_ns;     /* of its entries; 0: it has none */
-    int64_t stop_ns;               /* of its last KAP_ENTRY_STOP; 0: it has none */
-    int64_t tick_ns;               /* of its last KAP_ENTRY_TICK; 0: it has none */
-    struct kap_buf unanswered;     /* the rest of that entry, and of the summary's body */
+    int64_t first_ns, last_ns; /* of its entries; 0: it has none */
+    int64_t stop_ns;           /* of its last KAP_ENTRY_STOP; 0: it has none */
+    int64_t tick_ns;           /* of its last KAP_ENTRY_TICK; 0: it has none */
+    int64_t complete_after_ns; /* of its last KAP_ENTRY_COMPLETE_AFTER; 0: it has none, or its entries were not read */
+    struct kap_buf unanswered; /* the rest of that entry, and of the summary's body */
     struct kap_logged_span *spans; /* by family; those without points are zeroed */
     uint64_t *names;               /* where its KAP_ENTRY_NAMES begin */
     size_t nspans, spans_cap, nnames, names_cap;

@@ -70,8 +70,8 @@ static struct kap_recovery *recover(struct kap_input_log *log, struct kap_engine
     kap_log_reader_points(reader, &q, take_points);
     kap_log_reader_close(reader);
     if (how.until_ns)
-        kap_recovery_set_moved(r, q.after_ns);
-    const size_t points = kap_recovery_finish(r);
+        kap_recovery_set_moved(r);
+    const size_t points = kap_recovery_finish(r, q.after_ns);
     if (points == 0) {
         kap_recovery_unref(r);
         return NULL;

@@ -55,9 +55,11 @@ static bool load(struct kap_log_files *f, size_t i, bool checks_entries, struct 
     if (has_summary && r->end == KAP_SEGMENT_GOES_ON)
         return true;
     KAP_AUTO_FREE char *path = kap_segment_path(&kap_log_format, f->log.folder, s->number, r->is_sealed);
-    if (r->is_sealed || r->has_failed || r->end == KAP_SEGMENT_IS_DAMAGED)
+    if (r->is_sealed || r->has_failed || r->end == KAP_SEGMENT_IS_DAMAGED) {
         kap_damage_copy(path, "the points after byte %llu of its %llu are lost", (unsigned long long)end,
                         (unsigned long long)s->bytes);
+        f->complete_after_ns = INT64_MAX;
+    }
     if (f->summary.last_index)
         (void)kap_seglog_cut(&f->log, s, end);
     else
@@ -77,6 +79,8 @@ static void load_all(struct kap_log_files *f)
         f->log.v[i].newest_ns = f->summary.last_ns;
         f->last_index = KAP_MAX(f->last_index, f->summary.last_index);
         f->last_ns = KAP_MAX(f->last_ns, f->summary.last_ns);
+        if (!f->complete_after_ns)
+            f->complete_after_ns = f->summary.complete_after_ns ? f->summary.complete_after_ns : INT64_MAX;
         if (!f->tick_ns) {
             f->tick_ns = f->summary.tick_ns;
             kap_buf_add(&f->unanswered, kap_buf_str(&f->summary.unanswered));

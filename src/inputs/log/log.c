@@ -41,6 +41,8 @@ struct kap_input_log {
     uint64_t index, bytes;            /* of the latest entry; that count for the limit of the segment */
     int64_t began_ns;                 /* the segment */
     int64_t responses_from_ns;
+    int64_t noted_complete_ns; /* what the present segment says of stats.complete_after_ns */
+    bool knows_gaps;           /* A cluster reports them. */
     struct kap_input_log_stats stats;
     uint64_t waiting_points;
     /* Monotonic: */
@@ -77,10 +79,9 @@ static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
     return kap_seglog_is_full(&log->files.log, log->bytes, (uint64_t)KAP_MAX(time_ns - log->began_ns, 0));
 }
 
-static void continue_segment(struct kap_input_log *log, int64_t time_ns)
+static void begin_segment(struct kap_input_log *log, int64_t time_ns)
 {
-    if (log->writer && !is_segment_over(log, time_ns))
-        return;
+    log->noted_complete_ns = INT64_MAX;
     kap_logged_writer_free(log->writer);
     log->writer = kap_logged_writer_new();
     log->bytes = 0;
@@ -90,9 +91,21 @@ static void continue_segment(struct kap_input_log *log, int64_t time_ns)
         put_number(log, KAP_ENTRY_RESPONSES_FROM, time_ns, KAP_STR(""), log->responses_from_ns);
 }
 
+/* Precedes each entry that may have a later time, so the log never ends after a gap that it does not mention. */
+static void continue_segment(struct kap_input_log *log, int64_t time_ns)
+{
+    if (!log->writer || is_segment_over(log, time_ns))
+        begin_segment(log, time_ns);
+    if (log->noted_complete_ns != log->stats.complete_after_ns)
+        put_number(log, KAP_ENTRY_COMPLETE_AFTER, time_ns, KAP_STR(""), log->stats.complete_after_ns);
+    log->noted_complete_ns = log->stats.complete_after_ns;
+}
+
 static void put_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
 {
     struct kap_line_batch part = *points;
+    if (log->knows_gaps && log->stats.complete_after_ns == INT64_MAX)
+        log->stats.complete_after_ns = time_ns;
     for (size_t i = 0; i < points->n; i += part.n) {
         part.points = points->points + i;
         part.n = KAP_MIN(points->n - i, (size_t)ENTRY_POINTS);
@@ -103,7 +116,6 @@ static void put_points(struct kap_input_log *log, int64_t time_ns, const struct 
         put_entry(log, is_read ? KAP_ENTRY_POINTS : KAP_ENTRY_UNREAD, time_ns, blocks.spans, blocks.points);
     }
     log->waiting_points += points->n;
-    log->stats.complete_after_ns = KAP_MIN(log->stats.complete_after_ns, time_ns);
 }
 
 static void refuse_until(struct kap_input_log *log, int64_t until_ns, enum reason reason)
@@ -214,6 +226,24 @@ void kap_input_log_add_response(struct kap_input_log *log, uint64_t key, int64_t
         put_number(log, KAP_ENTRY_RESPONSE, log->stats.last_ns, kap_strn((const char *)&key, sizeof key), code);
     }
     unlock_and_wake(log);
+}
+
+void kap_input_log_note_gap(struct kap_input_log *log, int64_t position_ns)
+{
+    kap_lock(&log->lock);
+    log->knows_gaps = true;
+    if (log->stats.complete_after_ns == INT64_MAX || position_ns > log->stats.complete_after_ns)
+        log->stats.complete_after_ns = KAP_MAX(position_ns, log->stats.last_ns);
+    kap_unlock(&log->lock);
+}
+
+void kap_input_log_resume(struct kap_input_log *log)
+{
+    kap_lock(&log->lock);
+    log->knows_gaps = true;
+    if (log->files.complete_after_ns && !log->stats.left_out)
+        log->stats.complete_after_ns = KAP_MAX(log->files.complete_after_ns, log->stats.first_ns);
+    kap_unlock(&log->lock);
 }
 
 /* --- writing --- */
@@ -375,6 +405,7 @@ enum kap_status kap_input_log_open(const struct kap_input_log_options *opts, str
     struct kap_input_log *log = KAP_NEW(struct kap_input_log);
     log->clock = opts->clock;
     log->age_ns = opts->age_ns;
+    log->stats.complete_after_ns = INT64_MAX;
     kap_mutex_init(&log->files_lock, "log/log:files");
     kap_mutex_init(&log->lock, "log/log");
     pthread_cond_init(&log->added, NULL);

@@ -46,6 +46,10 @@ kap_input_log_unanswered(const struct kap_input_log *log); /* as the previous pr
  * requests for all points from this position on. 0 takes that back. */
 void kap_input_log_has_responses_from(struct kap_input_log *log, int64_t position_ns);
 void kap_input_log_add_response(struct kap_input_log *log, uint64_t key, int64_t code);
+/* The input up to this position may have a gap. Without one of these two calls the log counts as incomplete. */
+void kap_input_log_note_gap(struct kap_input_log *log, int64_t position_ns);
+/* Before any points are added: the next ones follow the last ones of the previous process, so its position holds again. */
+void kap_input_log_resume(struct kap_input_log *log);
 /* Returns when readers find what was added before the call, as far as the disk takes it. */
 void kap_input_log_flush(struct kap_input_log *log);
 
@@ -54,7 +58,8 @@ struct kap_input_log_stats {
     uint64_t bytes, segments;
     int64_t first_ns, last_ns; /* when its oldest and newest entries were added; 0: it has none */
     int64_t tick_ns;           /* see kap_input_log_note_tick(); 0: it has none */
-    /* It has all points that this process has given it after this time. INT64_MAX: it is leaving points out. */
+    /* It has all points of its cluster after this position, and their positions are their times of arrival. INT64_MAX: there is
+     * no such position. */
     int64_t complete_after_ns;
 };
 struct kap_input_log_stats kap_input_log_stats(struct kap_input_log *log);

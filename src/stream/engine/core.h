@@ -40,7 +40,7 @@ struct kap_ingress { /* points of one measurement of one source */
 struct kap_ingress_db { /* a database and policy; lives as long as the engine */
     struct kap_source source;
     _Atomic uint64_t workers;        /* bit set: that worker runs something that wants it */
-    _Atomic bool has_unlogged;       /* The input log lacks statistics that no task was reading. */
+    _Atomic bool has_statistics;     /* see kap_engine_expect_statistics() */
     uint32_t users[KAP_WORKERS_MAX]; /* under ingress_dbs_lock */
     struct kap_map *by_name;         /* kap_ingress by address of the name; under ingress_lock */
     struct kap_ingress *first, **last;
@@ -326,8 +326,7 @@ int64_t kap_engine_now(const struct kap_engine *e);
 
 /* recovery.c */
 int64_t kap_recovery_position(const struct kap_recovery *r); /* the time of its last entry */
-/* See kap_node_gets_input_since(). The recovery and the held points have all input of the task after this time. 0: that is not
- * known for any time. */
+/* The recovery has all input of the task after this time, up to its held points. 0: that is not known for any time. */
 int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_held *held);
 /* On the worker of the task, before its held input, which begins at `until_ns` by the clock of the entries. */
 void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, int64_t until_ns);
@@ -357,6 +356,8 @@ uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const str
                            void (*fn)(void *ctx, const struct kap_point *p), void *ctx);
 
 /* held_input.c */
+int64_t kap_held_complete_after(const struct kap_task *t,
+                                const struct kap_held *held); /* see kap_node_gets_input_since(); 0: never */
 void kap_hold_begin(struct kap_hold *h);                      /* on the worker, when the task has left it */
 struct kap_worker *kap_hold_worker(const struct kap_hold *h); /* the only one that has its points; else NULL */
 /* On the worker of the task, which is there already. */

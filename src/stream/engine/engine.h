@@ -73,6 +73,7 @@ struct kap_held {
     struct kap_point_set *read;
     const struct kap_recovery *recovery; /* points from before the restart; stays the caller's; NULL: none */
     int64_t position_ns;                 /* of the task's own checkpoint in the input log; 0: not known */
+    int64_t complete_after_ns;           /* of that log, see kap_input_log_stats; 0: not known */
 };
 
 struct kap_task_options {

@@ -37,7 +37,8 @@ struct kap_hold {
     struct kap_engine *engine;
     uint32_t mark;
     struct kap_worker *only; /* NULL: all workers hold points */
-    struct part parts[];     /* one for each worker */
+    int64_t began_ns;    /* with `only`: the time of the last entry that the replaced task has had; 0: it had none */
+    struct part parts[]; /* one for each worker */
 };
 
 static uint32_t name_hash(const struct kap_sym *name)
@@ -142,6 +143,7 @@ struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, 
 void kap_hold_begin(struct kap_hold *h)
 {
     h->parts[h->only->number].is_early = false;
+    h->began_ns = h->only->at.clock_ns;
 }
 
 struct kap_worker *kap_hold_worker(const struct kap_hold *h)
@@ -231,6 +233,15 @@ bool kap_hold_complete(const struct kap_held *held)
         if (h->parts[i].tap)
             kap_worker_call(h->parts[i].worker, look, &l);
     return !l.has_lost;
+}
+
+/* A task that was filled skips the points that it has read, and `stats` nodes have not counted those. */
+int64_t kap_held_complete_after(const struct kap_task *t, const struct kap_held *held)
+{
+    if (!held->hold || held->read)
+        return 0;
+    const int64_t after_ns = held->hold->only ? held->hold->began_ns : kap_recovery_complete_after(t, held);
+    return after_ns && kap_hold_complete(held) ? after_ns : 0;
 }
 
 /* Where the points behind a mark begin. */

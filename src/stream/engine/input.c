@@ -382,9 +382,7 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
     in->at = (struct kap_entry_time){ 0 };
     in->began_ns = kap_clock_wall(e->clock);
     const bool is_read = atomic_load(&en->workers) != 0;
-    const bool is_unread_statistics = !is_read && w->is_own && !w->is_looped;
-    if (is_unread_statistics) /* They would keep the disk of an idle server busy. */
-        en->has_unlogged = true;
+    const bool is_unread_statistics = !is_read && w->is_own && !w->is_looped; /* They would keep an idle disk busy. */
     in->is_for_log = e->log.add && !is_unread_statistics;
     in->is_logged = in->is_for_log && e->log.wants(e->log.ctx);
     in->discard = !is_read && !in->is_logged && !w->is_ordered;
@@ -608,6 +606,11 @@ void kap_engine_set_log(struct kap_engine *e, const struct kap_engine_log *log, 
     e->log = *log;
     e->logged_ns = KAP_MAX(latest_ns, e->logged_ns);
     kap_unlock(&e->order_lock);
+}
+
+void kap_engine_expect_statistics(struct kap_engine *e, struct kap_str db, struct kap_str rp)
+{
+    kap_ingress_db_get(e, db, rp, false)->has_statistics = true;
 }
 
 /* Under the order lock. An entry of a cluster advances the position also if the log lacks it, as members compare the positions

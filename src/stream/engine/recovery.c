@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "base/timeouts.h"
 #include "stream/engine/core.h"
-#include "stream/engine/held_input.h"
 #include "stream/runtime/point_set.h"
 
 #include <stdatomic.h>
@@ -32,8 +31,7 @@ struct kap_recovery {
     size_t n, cap, bytes;
     uint32_t last_series_id; /* the highest one */
     bool has_moved;
-    int64_t after_ns;          /* with has_moved: it has all points after this position */
-    int64_t complete_after_ns; /* 0: it may have gaps anywhere */
+    int64_t after_ns; /* see kap_recovery_finish() */
     /* By series: the place of its last point that is dated before the previous one. NULL: there is no such point. */
     uint64_t *stepped_back;
     bool is_missed;                  /* see kap_recovery_of_missed() */
@@ -127,9 +125,10 @@ static enum kap_recovery_phase phase_of(const struct kap_held *held, size_t k)
     return is_within(r, k, RECENT_NS) ? KAP_RECOVERY_RECENT : KAP_RECOVERY_EARLIER;
 }
 
-size_t kap_recovery_finish(struct kap_recovery *r)
+size_t kap_recovery_finish(struct kap_recovery *r, int64_t after_ns)
 {
     size_t points = 0;
+    r->after_ns = after_ns;
     if (r->ndropped) {
         r->n -= r->ndropped;
         memmove(r->v, r->v + r->ndropped, r->n * sizeof *r->v);
@@ -142,26 +141,20 @@ size_t kap_recovery_finish(struct kap_recovery *r)
     return points;
 }
 
-void kap_recovery_set_moved(struct kap_recovery *r, int64_t after_ns)
+void kap_recovery_set_moved(struct kap_recovery *r)
 {
     r->has_moved = true;
-    r->after_ns = after_ns;
-}
-
-void kap_recovery_set_complete(struct kap_recovery *r, int64_t after_ns)
-{
-    r->complete_after_ns = KAP_MAX(KAP_MAX(after_ns, r->after_ns), r->ndropped ? r->v[0].time_ns : 0);
 }
 
 int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_held *held)
 {
-    /* A task that was filled skips the points that it has read, and `stats` nodes have not counted those. */
-    if (!held->recovery || !held->recovery->complete_after_ns || !held->position_ns || !held->hold || held->read)
+    const struct kap_recovery *r = held->recovery;
+    if (!r || !held->complete_after_ns || !held->position_ns)
         return 0;
     for (size_t i = 0; i < t->ningress_dbs; i++)
-        if (t->ingress_dbs[i]->has_unlogged)
+        if (t->ingress_dbs[i]->has_statistics)
             return 0;
-    return kap_hold_complete(held) ? held->recovery->complete_after_ns : 0;
+    return KAP_MAX(held->complete_after_ns, r->ndropped ? r->v[0].time_ns : r->after_ns);
 }
 
 bool kap_recovery_continues(const struct kap_recovery *r, int64_t position_ns)

@@ -23,6 +23,8 @@ struct kap_engine_log {
 };
 /* Before any input arrives. `latest_ns`: the time of the newest entry that the log has. */
 void kap_engine_set_log(struct kap_engine *e, const struct kap_engine_log *log, int64_t latest_ns);
+/* The server writes its statistics there. A log has them only while a task of its member reads them, so it is never complete. */
+void kap_engine_expect_statistics(struct kap_engine *e, struct kap_str db, struct kap_str rp);
 
 struct kap_recovery *kap_recovery_new(struct kap_engine *e);
 /* Its points have series of this cache and these sources. NULL: there are too many databases. */
@@ -30,15 +32,13 @@ struct kap_series_cache *kap_recovery_cache(const struct kap_recovery *r);
 const struct kap_source *kap_recovery_source(struct kap_recovery *r, struct kap_str db, struct kap_str rp);
 /* Takes points of one source, the oldest first, and leaves a zeroed batch. */
 void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_batch *points);
-size_t kap_recovery_finish(struct kap_recovery *r); /* after the last points; returns their number */
+/* It has been given all points of the log after that position. Returns their number. */
+size_t kap_recovery_finish(struct kap_recovery *r, int64_t after_ns);
 /* Before kap_recovery_finish(): it is for tasks whose member is gone, so the outputs of its last KAP_MOVE_NS may be lost, and not
- * only those of two seconds. It has the points after the position `after_ns`. */
-void kap_recovery_set_moved(struct kap_recovery *r, int64_t after_ns);
+ * only those of two seconds. */
+void kap_recovery_set_moved(struct kap_recovery *r);
 /* It is such a one, and has all points since a checkpoint with this position. NULL: false. */
 bool kap_recovery_continues(const struct kap_recovery *r, int64_t position_ns);
-/* After kap_recovery_finish(): its log has no gap after this position, and the later positions are the times of their entries.
- * So `stats` nodes report the intervals since their checkpoints. */
-void kap_recovery_set_complete(struct kap_recovery *r, int64_t after_ns);
 /* Points that no task has had. Tasks process all of them as live ones. Copies them. */
 struct kap_recovery *kap_recovery_of_missed(struct kap_engine *e, struct kap_point *const *points, size_t n);
 /* Runs a task on opts->held.recovery alone, and appends its state. *ret_position_ns: of this state. */

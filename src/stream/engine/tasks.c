@@ -215,7 +215,7 @@ static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task 
     if (opts->snapshot.n == 0)
         return open_without_state(e, t, opts, err);
     KAP_TRY(new_shard(e, t, opts, err));
-    t->shard->complete_after_ns = kap_recovery_complete_after(t, &opts->held);
+    t->shard->complete_after_ns = kap_held_complete_after(t, &opts->held);
     if (load_snapshot(t, opts, &damage) == KAP_OK)
         return KAP_OK;
     kap_log(KAP_LOG_WARN, "kapacitor", "task starts without state: its snapshot cannot be used",
@@ -401,6 +401,13 @@ static enum kap_status no_state(struct kap_str id, struct kap_error *err)
     return kap_fail(err, KAP_ESTATE, "task %.*s has failed: it has no state", KAP_STR_ARG(id));
 }
 
+/* In a cluster a timer may be due and wait for its entry. The state is then that of the moment before. */
+static int64_t time_of_state(const struct kap_engine *e, const struct kap_shard *s)
+{
+    const int64_t now_ns = kap_engine_now(e), timer_ns = kap_shard_next_timer(s);
+    return timer_ns && kap_engine_is_ordered(e) ? KAP_MIN(now_ns, timer_ns - 1) : now_ns;
+}
+
 /* After it has left the worker, no other thread knows the shard: slow operations are done here. */
 static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool settle, struct last_state ret,
                                  struct kap_error *err)
@@ -412,8 +419,11 @@ static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool 
     leave(e, t);
     if (t->shard && settle)
         kap_shard_settle(t->shard);
-    if (t->shard && ret.snapshot)
+    if (t->shard && ret.snapshot) {
+        const int64_t before_ns = kap_pin_time(time_of_state(e, t->shard));
         kap_shard_save(t->shard, ret.snapshot);
+        (void)kap_pin_time(before_ns);
+    }
     if (ret.snapshot && (!t->shard || atomic_load(&t->shard->failed)))
         st = no_state(t->id, err);
     kap_shard_free(t->shard);
@@ -724,13 +734,6 @@ static void raise_to(_Atomic int64_t *max, int64_t value)
     int64_t seen = atomic_load(max);
     while (value > seen && !atomic_compare_exchange_weak(max, &seen, value))
         continue;
-}
-
-/* In a cluster a timer may be due and wait for its entry. The state is then that of the moment before. */
-static int64_t time_of_state(const struct kap_engine *e, const struct kap_shard *s)
-{
-    const int64_t now_ns = kap_engine_now(e), timer_ns = kap_shard_next_timer(s);
-    return timer_ns && kap_engine_is_ordered(e) ? KAP_MIN(now_ns, timer_ns - 1) : now_ns;
 }
 
 static void save_part(struct kap_shard *s, void *ctx)

@@ -323,6 +323,35 @@ TEST(has_the_latest_tick_with_its_unanswered_queries)
     kap_segment_close(&s);
 }
 
+/* Starts again, and returns the position after which the log is complete if no points were missed meanwhile. */
+static int64_t resumed(struct writer *w)
+{
+    close_log(w);
+    open_log(w, 1 << 30, 0);
+    assert_int_equal(kap_input_log_stats(w->log).complete_after_ns, INT64_MAX);
+    kap_input_log_resume(w->log);
+    return kap_input_log_stats(w->log).complete_after_ns;
+}
+
+TEST(knows_its_latest_gap_after_a_start)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    add(&w, "m v=1 1");
+    assert_int_equal(resumed(&w), INT64_MAX); /* as the log of a single server or of an earlier release */
+    const int64_t gap_ns = now_ns += KAP_S;
+    kap_input_log_note_gap(w.log, gap_ns);
+    kap_input_log_note_gap(w.log, gap_ns - 1);
+    add(&w, "m v=2 2");
+    assert_int_equal(resumed(&w), gap_ns);
+    add(&w, "m v=3 3");
+    assert_int_equal(resumed(&w), gap_ns);
+    kap_input_log_leave_out(w.log, 1);
+    kap_input_log_note_tick(w.log, now_ns += KAP_S, KAP_STR(""));
+    assert_int_equal(resumed(&w), INT64_MAX);
+    close_log(&w);
+}
+
 TEST(is_read_by_measurement_and_time)
 {
     struct writer w;
@@ -414,6 +443,7 @@ TEST(the_oldest_segments_go_by_size)
 {
     struct writer w;
     open_log(&w, 1 << 20, 0);
+    kap_input_log_note_gap(w.log, 1);
     for (int i = 0; i < 300; i++) {
         KAP_AUTO_FREE char *line = kap_asprintf("m s=\"%010000d\" %d", 0, i);
         add(&w, line);
@@ -452,7 +482,7 @@ TEST(points_above_the_rate_are_left_out_with_a_warning)
     open_log(&w, 1 << 30, 0);
     add(&w, "m v=1 1");
     warns(&w, NULL);
-    assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, 0);
+    kap_input_log_note_gap(w.log, now_ns);
     kap_input_log_leave_out(w.log, KAP_INPUT_LOG_BURST_POINTS + 2 * KAP_INPUT_LOG_POINTS_A_SECOND);
     now_ns += KAP_S;
     assert_false(kap_input_log_wants(w.log));
@@ -487,6 +517,7 @@ TEST(a_full_disk_costs_the_points_of_that_time)
 {
     struct writer w;
     open_log(&w, 1 << 30, 0);
+    kap_input_log_note_gap(w.log, 1);
     add(&w, "m v=1 1");
     limit_files(kap_input_log_stats(w.log).bytes + 10);
     add(&w, "n v=2 2");
@@ -568,6 +599,7 @@ int main(void)
         IN_DIR(entries_are_numbered_across_segments_and_starts),
         IN_DIR(has_the_responses_from_a_position_on),
         IN_DIR(has_the_latest_tick_with_its_unanswered_queries),
+        IN_DIR(knows_its_latest_gap_after_a_start),
         IN_DIR(is_read_by_measurement_and_time),
         IN_DIR(a_torn_end_is_cut_off_without_a_report),
         IN_DIR(damage_is_reported_once_and_costs_the_rest_of_the_segment),

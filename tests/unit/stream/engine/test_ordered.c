@@ -340,8 +340,8 @@ static struct kap_recovery *recovery_of(struct member *m, const struct entry *fr
         kap_recovery_add(r, START_NS + from->ms * KAP_MS, &b);
     }
     kap_line_parser_free(parser);
-    kap_recovery_set_moved(r, 0);
-    (void)kap_recovery_finish(r);
+    kap_recovery_set_moved(r);
+    (void)kap_recovery_finish(r, 0);
     return r;
 }
 
@@ -363,12 +363,14 @@ static bool moves_unchanged(struct kap_random *r, const char *script, int64_t co
     struct kap_hold *hold = kap_engine_hold(second->engine, &db_rp, 1, 1 << 20);
     const uint32_t since = kap_hold_mark(hold);
     struct kap_recovery *recovery = recovery_of(second, entries, held);
-    kap_recovery_set_complete(recovery, START_NS + complete_ms * KAP_MS);
     apply_to_both(first, second, held, started);
     start(second, script,
-          (struct kap_task_options){
-              .snapshot = kap_buf_str(&state),
-              .held = { .hold = hold, .since = since, .recovery = recovery, .position_ns = position_ns } });
+          (struct kap_task_options){ .snapshot = kap_buf_str(&state),
+                                     .held = { .hold = hold,
+                                               .since = since,
+                                               .recovery = recovery,
+                                               .position_ns = position_ns,
+                                               .complete_after_ns = START_NS + complete_ms * KAP_MS } });
     kap_hold_free(hold);
     kap_recovery_unref(recovery);
     apply_to_both(first, second, started, entries + ENTRIES);
