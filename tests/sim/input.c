@@ -2,6 +2,7 @@
 #include "members.h"
 
 #include "base/mem.h"
+#include "protocol/delivery/input.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -119,6 +120,18 @@ static void kills(void **state)
 {
     rolling(KILL, 100 * KAP_MS, KAP_S);
     rolling(KILL, 8 * KAP_S, KAP_S);
+}
+
+/* A recovery places the timers of `stats` nodes by the positions. */
+static void positions_stay_with_the_clock_when_a_member_joins_in_a_pause(void **state)
+{
+    struct members *m = cluster_of(1, 3, MEMBERS_BALANCER);
+    members_feed(m, 1, 4 * KAP_S, KAP_HOUR);
+    for (int i = 0; i < 9; i++) {
+        members_run(m, 9 * KAP_S);
+        members_away(m, KILL, i % 3, 500 * KAP_MS);
+    }
+    assert_in_range(judge(m, "a member joins in a pause", 0).ahead_ns, 0, KAP_POSITION_AHEAD_NS);
 }
 
 /* Its machine sends them again after it was killed, as they were lost on the way. */
@@ -728,6 +741,7 @@ int main(int argc, char **argv)
         TEST(stops),
         TEST(the_next_leader_hears_of_the_hand_over_late),
         TEST(kills),
+        TEST(positions_stay_with_the_clock_when_a_member_joins_in_a_pause),
         TEST(late_messages_of_a_killed_leader_end_no_view),
         TEST(pauses),
         TEST(cuts),

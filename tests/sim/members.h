@@ -115,6 +115,7 @@ struct members_input_verdict {
     int backwards;          /* entries whose position is not after all that their member has had */
     int clock_back;         /* entries whose clock is before that of the previous one */
     int64_t jump_ns;        /* the largest change of the cluster's clock between two entries, beyond slewing */
+    int64_t ahead_ns;       /* the most by which the position of an entry with points was later than its time */
     int taken, dropped;     /* states from other members; queues of entries that were given up */
     int fetched, unfetched; /* partial entries of other members: a member had the whole, or none had */
     size_t queued;          /* the most entries that waited for a slow reader */

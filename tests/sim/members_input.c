@@ -558,6 +558,8 @@ static void check_times(struct node *n, const struct kap_delivery_entry *e)
         seen->clock_back += e->clock_ns < run->latest.clock_ns;
         seen->jump_ns = KAP_MAX(seen->jump_ns, KAP_MAX(moved_ns - (now(n) - run->latest.at) / SLEW, early_ns));
     }
+    if (e->bytes.n)
+        seen->ahead_ns = KAP_MAX(seen->ahead_ns, e->position_ns - e->clock_ns);
     run->latest.position_ns = e->position_ns;
     run->latest.clock_ns = e->clock_ns;
     run->latest.ahead_ns = e->ahead_ns;
