@@ -7,6 +7,7 @@ import json
 import pathlib
 import random
 import re
+import shutil
 import sys
 import threading
 import time
@@ -234,6 +235,36 @@ class InputLog(unittest.TestCase):
 
     def test_a_crash_loses_no_query_that_was_in_progress(self):
         self.restart_in_a_query(lambda: self.server.kill())
+
+    def test_a_query_that_is_made_again_after_a_crash_repeats_no_alert(self):
+        """The events of the first query are stored, and the input log does not have it as made."""
+        influxdb, sink, ends, has_ended = self.influxdb(), self.sink(), [], threading.Event()
+        self.addCleanup(has_ended.set)
+
+        def query(*asked):
+            found = re.findall(r"time < '([^']*)'", str(asked))
+            ends.extend(found)
+            if found and len(ends) == 1:
+                wait_for('the log has the start of the queries', lambda: any(f.stat().st_size > len('kapacitor log 1\n') for f in log.iterdir()))
+                shutil.copytree(log, earlier)
+            elif found:
+                has_ended.wait(60)
+            series = [{'name': 'm', 'columns': ['time', 'v'], 'values': [[end, 1] for end in found]}]
+            return 200, {'results': [{'statement_id': 0, 'series': series}]}
+        influxdb.query = query
+        self.start(influxdb=influxdb)
+        log, earlier = self.server.folder / 'data/input', self.server.folder / 'earlier'
+        self.define(f"""batch|query('SELECT v FROM "d"."r".m').period(1s).every(1s).align()|alert().crit(lambda: "v" > 0).post('{sink.url}')""")
+        wait_for('an alert, and the next query', lambda: sink.all() and len(ends) > 1)
+        wait_stored([self.server])
+        self.server.kill()
+        shutil.rmtree(log)
+        earlier.rename(log)
+        has_ended.set()
+        self.server.start()
+        wait_for('a later alert', lambda: any(d.event['time'] > ends[0] for d in sink.all()))
+        self.assertEqual(ends.count(ends[0]), 2)
+        self.assertEqual(len({d.key for d in sink.all() if d.event['time'] == ends[0]}), 1)
 
     def test_a_stop_loses_no_query_that_was_in_progress(self):
         self.restart_in_a_query(lambda: self.server.stop())

@@ -49,7 +49,10 @@ struct report source_report(const struct kap_delivery *d, struct source *s, cons
                              .tells_changes = ev->tells_changes && !is_single && has_rule(d, KAP_DELIVERY_LEVEL),
                              .derived = ev->derived,
                              .is_of_batch = ev->batch_ns != 0 };
-    if (!record_has(&s->record, &report) || (s->own.state == PACE_IN_STEP && !is_single) ||
+    /* A crash may come between storing the events of a query and recording it as made. The next process makes it again. */
+    const bool is_same_query = d->nlisted == 0 && !ev->is_single && s->record.is_of_other_log && ev->raised_ns &&
+                               ev->raised_ns == s->record.raised_ns && ev->level == s->record.level;
+    if (!record_has(&s->record, &report) || (s->own.state == PACE_IN_STEP && !is_single) || is_same_query ||
         !has_rule(d, KAP_DELIVERY_RESUME))
         return report;
     const struct record_context context = {

@@ -279,7 +279,9 @@ struct kap_event *kap_alert_event(struct kap_node *n, struct kap_alert_texts *t,
     ev->previous = v->previous;
     ev->duration_ns = v->duration_ns;
     ev->nth = count_same(n, t, ev);
-    ev->sequence = kap_node_has_replicas(n) ? (uint64_t)kap_node_input_time(n) : t->sequence++;
+    /* Another replica, or the next process after a crash, may get the same input. */
+    const bool may_recur = kap_node_has_replicas(n) || kap_node_is_in_query(n);
+    ev->sequence = may_recur ? (uint64_t)kap_node_input_time(n) : t->sequence++;
     copy_subject(ev, sub);
     if (!t->whole_details || !fill_message(t, ev))
         render_texts(n, t, sub, v, ev);

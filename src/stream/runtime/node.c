@@ -109,6 +109,11 @@ int64_t kap_node_now(const struct kap_node *n)
     return kap_clock_wall(n->shard->services->clock);
 }
 
+bool kap_node_is_in_query(const struct kap_node *n)
+{
+    return n->shard->first->tick_ns != 0;
+}
+
 int64_t kap_node_input_time(const struct kap_node *n)
 {
     return n->shard->first->tick_ns ? n->shard->first->tick_ns : kap_node_now(n);
