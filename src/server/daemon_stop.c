@@ -95,6 +95,8 @@ static int64_t stop_in_order(void *arg)
     kap_standby_service_stop(d->services.standby);
     kap_handover_keep(d->handover);
     atomic_store(&d->stop.stage, KAP_STOP_TASKS_STORED);
+    kap_daemon_stop_step(d, "changes of tasks and copies of checkpoints");
+    kap_tasks_end(d->tasks);
     kap_daemon_stop_step(d, "the audit and calls of other members");
     kap_records_stop(d->records);
     kap_peers_stop(d->peers);

@@ -48,6 +48,14 @@ const struct kap_registry *kap_tasks_registry(const struct kap_tasks *t)
     return t->opt.registry;
 }
 
+void kap_tasks_end(struct kap_tasks *t)
+{
+    kap_tasks_unregister(t);
+    t->ending = true;
+    kap_timer_stop(&t->saver);
+    kap_tasks_catch_up(t);
+}
+
 bool kap_tasks_free(struct kap_tasks *t)
 {
     if (t == NULL)

@@ -93,6 +93,9 @@ void kap_tasks_start(struct kap_tasks *t);
 void kap_tasks_start_from(struct kap_tasks *t, struct kap_recovery *recovery);
 /* Stops all running tasks, which leave checkpoints; definitions keep their status. */
 void kap_tasks_stop(struct kap_tasks *t);
+/* After that, while the control loop runs: waits for the change and the checkpoint that are in progress, which may need the
+ * loop. Later changes of other members are read at the next start. */
+void kap_tasks_end(struct kap_tasks *t);
 /* For a process that ends although kap_tasks_stop() has not completed: writes the checkpoints of the tasks that run on
  * one worker of the engine. Waits for that worker only. */
 void kap_tasks_rescue(struct kap_tasks *t, unsigned worker);

@@ -261,6 +261,28 @@ class Members(Base):
         self.assertEqual(stops.process.wait(LIMIT_S), 0)
         self.assertNotIn('the stop takes long', stops.log.read_text())
 
+    def test_a_stop_ends_while_two_other_members_change_the_same_tasks(self):
+        """The member that stops merges the versions of both, and stores the result."""
+        members = self.cluster(('stops', 'one', 'other')).start().join().members
+        tasks, has_stopped = [f't{n}' for n in range(4)], threading.Event()
+        for task in tasks:
+            members[0].post('/tasks', {'id': task, 'dbrps': DBRPS, 'script': SOURCE})
+        for member in members:
+            wait_for('it has the tasks', lambda m=member: len(m.get('/tasks')['tasks']) == len(tasks))
+
+        def change(member, task):
+            while not has_stopped.is_set():
+                member.request('PATCH', f'/kapacitor/v1/tasks/{task}', {'script': f'// {time.time_ns()}\n{SOURCE}'})
+        with concurrent.futures.ThreadPoolExecutor(2 * len(tasks)) as pool:
+            changes = [pool.submit(change, member, task) for member in members[1:] for task in tasks]
+            try:
+                members[0].process.terminate()
+                self.assertEqual(members[0].process.wait(LIMIT_S), 0)
+            finally:
+                has_stopped.set()
+        for done in changes:
+            done.result()
+
     def test_rare_writes_are_accepted_while_a_member_is_down(self):
         cluster = self.cluster(('a', 'b', 'c')).start().join()
         a, b, c = cluster.members
