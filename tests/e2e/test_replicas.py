@@ -12,6 +12,7 @@ import re
 import signal
 import socket
 import sys
+import tempfile
 import threading
 import time
 import unittest
@@ -28,6 +29,12 @@ CONFIG = f'''[udf.functions.average]
   timeout = "30s"
 '''
 START = 1700000000
+# The first run notes its level only after a recovery.
+LATE_HANDLER = '''cd "$(dirname "$0")"
+level=$(sed 's/.*"level":"\\([A-Z]*\\)".*/\\1/')
+if mkdir first; then until grep -q OK levels; do sleep 0.05; done; fi
+echo "$level" >>levels
+'''
 
 
 class Replicas(unittest.TestCase):
@@ -170,7 +177,40 @@ class Replicas(unittest.TestCase):
         self.members[0].write(f'm,host=h v=1 {START + 1}', precision='s')
         self.assertEqual(self.sent(2), [('h', 'CRITICAL'), ('h', 'OK'), ('h', 'CRITICAL')])
 
+    def begin_with_handler(self, handler):
+        """Returns the leader and the follower, when an alert has begun."""
+        self.begin()
+        script = f"stream|from().measurement('late')|alert().crit(lambda: \"v\" > 0){handler}"
+        self.members[0].post('/tasks', {'id': 'late', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
+        wait_for('both run the task', lambda: all('late' in m.running() for m in self.members), 30)
+        leader, follower = sorted(self.members, key=lambda m: not m.stats('kapacitor_alerts')['leads'])
+        follower.write(f'late v=1 {START}', precision='s')
+        return leader, follower
+
+    def test_the_newest_event_follows_a_program_that_has_run_while_its_member_was_suspended(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / 'handler').write_text(LATE_HANDLER)
+        (folder / 'levels').touch()
+
+        def await_levels(*levels):
+            wait_for(f'the handler has got {levels}', lambda: (folder / 'levels').read_text().split() == list(levels), 30)
+
+        leader, follower = self.begin_with_handler(f".exec('/bin/sh', '{folder}/handler')")
+        wait_for('the first program runs', (folder / 'first').exists)
+        leader.process.send_signal(signal.SIGSTOP)
+        await_levels('CRITICAL')
+        follower.write(f'late v=0 {START + 1}', precision='s')
+        await_levels('CRITICAL', 'OK', 'CRITICAL')
+        leader.process.send_signal(signal.SIGCONT)
+        await_levels('CRITICAL', 'OK', 'CRITICAL', 'OK')
+
     def test_the_newest_event_follows_a_request_that_has_left_while_its_member_was_suspended(self):
+        self.check_late_request('1m')
+
+    def test_the_newest_event_follows_a_request_that_has_timed_out_while_its_member_was_suspended(self):
+        self.check_late_request('3s')
+
+    def check_late_request(self, timeout):
         listener = self.enterContext(socket.socket())
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)  # The rest of a request waits in the sender's kernel.
         listener.bind(('127.0.0.1', 0))
@@ -191,13 +231,8 @@ class Replicas(unittest.TestCase):
                 if connection.recv(1, socket.MSG_PEEK):
                     return connection
 
-        self.begin()
-        script = (f"stream|from().measurement('late')|alert().crit(lambda: \"v\" > 0).details('{'x' * 8000}')"
-                  f".post('http://127.0.0.1:{listener.getsockname()[1]}')")
-        self.members[0].post('/tasks', {'id': 'late', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
-        wait_for('both run the task', lambda: all('late' in m.running() for m in self.members), 30)
-        leader, follower = sorted(self.members, key=lambda m: not m.stats('kapacitor_alerts')['leads'])
-        follower.write(f'late v=1 {START}', precision='s')
+        url = f'http://127.0.0.1:{listener.getsockname()[1]}'
+        leader, follower = self.begin_with_handler(f".details('{'x' * 8000}').post('{url}').timeout({timeout})")
         delayed = accept()
         leader.process.send_signal(signal.SIGSTOP)
         self.assertEqual(level_of(accept()), 'CRITICAL')

@@ -37,7 +37,7 @@ struct kap_dispatch_outcome {
     const char *error; /* NULL with KAP_SENT; borrowed for the call */
     unsigned attempts; /* at this event, including the latest */
     int64_t born_ns;   /* when the event arrived, wall clock */
-    bool is_late;      /* see struct kap_http_send */
+    bool is_late;      /* it may have arrived after deliveries of other members */
 };
 /* Outcomes of one attempt, which several deliveries may have shared. */
 typedef void (*kap_dispatch_done_fn)(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n);

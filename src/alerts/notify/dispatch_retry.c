@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/shadow.h"
+#include "base/timeouts.h"
 
 /* The longest pause if the endpoint does answer, as it may accept the next event. */
 #define ANSWERED_PAUSE_NS KAP_S
@@ -183,6 +184,15 @@ static void report_attempt(struct kap_dispatch *d, const struct job *j, const st
     d->opts.tried(d->opts.ctx, &t);
 }
 
+/* Only for an HTTP request is it known when it has left. Any other attempt may have left at any time until its end. */
+static bool may_be_late(const struct kap_dispatch *d, const struct job *j)
+{
+    if (j->http)
+        return j->http->is_late;
+    const int64_t now_ns = dispatch_now(d);
+    return j->left_ns && now_ns - j->left_ns > KAP_LATE_NS && now_ns > atomic_load(&d->lease_ns);
+}
+
 void dispatch_finish(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                      bool answered)
 {
@@ -207,7 +217,7 @@ void dispatch_finish(struct kap_dispatch *d, struct job *j, const enum kap_verdi
                                                      .error = verdict == KAP_SENT ? NULL : error,
                                                      .attempts = j->attempts[i].number,
                                                      .born_ns = dispatch_wall(d, j->attempts[i].born_ns),
-                                                     .is_late = j->http && j->http->is_late };
+                                                     .is_late = may_be_late(d, j) };
     }
     kap_clock_let_go();
     dispatch_pump(d, l);

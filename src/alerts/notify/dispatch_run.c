@@ -261,8 +261,12 @@ static void cancel_void(struct kap_dispatch *d)
         const bool is_void = dispatch_is_void(d, j);
         kap_unlock(&d->lock);
         const bool left = j->left_ns;
-        if (!is_void || (left && (dispatch_now(d) - j->left_ns < UNTAKEN_NS || !kap_http_send_recall(j->http))))
+        if (!is_void || (left && dispatch_now(d) - j->left_ns < UNTAKEN_NS))
             continue;
+        if (left && !kap_http_send_recall(j->http)) {
+            kap_http_send_check_time(j->http); /* After a long suspension it times out before its response is read. */
+            continue;
+        }
         end_transfer(d, j);
         if (left)
             finish_all(d, j, KAP_RETRY, CUT_OFF, false);

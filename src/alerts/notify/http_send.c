@@ -11,6 +11,7 @@
 #include "base/lock.h"
 #include "base/mem.h"
 #include "base/shadow.h"
+#include "base/timeouts.h"
 #include "base/version.h"
 
 #include <jansson.h>
@@ -19,8 +20,6 @@
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
-
-#define LATE_NS KAP_S /* less than the time from the end of a lease until another member leads */
 
 static size_t take_body(char *p, size_t size, size_t n, void *ctx)
 {
@@ -106,13 +105,14 @@ bool kap_http_send_recall(const struct kap_http_send *s)
 
 /* The process may be suspended between the check of its lease and the write, and the kernel goes on sending meanwhile. Only the
  * kernel knows when the request has left. */
-static bool has_left_late(const struct kap_http_send *s)
+void kap_http_send_check_time(struct kap_http_send *s)
 {
     struct tcp_info info;
     socklen_t size = sizeof info;
     const int64_t waited_ns = kap_clock_mono(&kap_clock_system) - s->cleared_ns;
-    return waited_ns > LATE_NS && s->fd >= 0 && getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
-           waited_ns - info.tcpi_last_data_sent * KAP_MS > LATE_NS;
+    s->is_late |= waited_ns > KAP_LATE_NS && s->fd >= 0 &&
+                  getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+                  waited_ns - info.tcpi_last_data_sent * KAP_MS > KAP_LATE_NS;
 }
 
 static size_t take_header(char *p, size_t size, size_t n, void *ctx)
@@ -126,7 +126,7 @@ static size_t take_header(char *p, size_t size, size_t n, void *ctx)
     curl_easy_getinfo(s->easy, CURLINFO_RESPONSE_CODE, &status);
     if (status >= 200) /* lower ones precede the final response */
         s->status = status;
-    s->is_late = has_left_late(s);
+    kap_http_send_check_time(s);
     if (s->fd >= 0)
         setsockopt(s->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
     return size * n;

@@ -44,7 +44,8 @@ bool kap_http_send_again(struct kap_http_send *s, const struct kap_handler_type 
 /* Tries to cancel a request. False: the endpoint's host has received it. True: it will not arrive once its transfer was
  * ended. */
 bool kap_http_send_recall(const struct kap_http_send *s);
-void kap_http_send_free(struct kap_http_send *s); /* NULL is fine; not while it is in a multi handle */
+void kap_http_send_check_time(struct kap_http_send *s); /* sets `is_late`, while its connection is open */
+void kap_http_send_free(struct kap_http_send *s);       /* NULL is fine; not while it is in a multi handle */
 /* The verdict on an ended transfer. For all but KAP_SENT, err has the reason. Messages name the host, never the path or
  * query, which may hold a token. */
 enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,

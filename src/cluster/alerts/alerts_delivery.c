@@ -306,7 +306,7 @@ void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_out
         [KAP_GIVE_UP] = KAP_DELIVERY_GAVE_UP,
     };
     const struct kap_delivery_key key = { o->ev->key[0], o->ev->key[1] };
-    if (o->is_late && o->verdict == KAP_SENT)
+    if (o->is_late) /* An attempt that has failed may have arrived too. */
         kap_delivery_note_late(a->delivery, o->ev->topic, o->ev->id);
     if (kap_delivery_outcome(a->delivery, key, o->handler, verdicts[o->verdict]))
         return;
