@@ -387,17 +387,17 @@ static void the_leader_is_cut_off_while_a_third_member_returns(void **state)
     }
 }
 
-/* A follower that is cut off holds a write until more data arrive. Its only client sends none before it has a response. */
-static void a_held_write_does_not_block_its_client(void **state)
+/* The write reaches a follower before that one misses the leader, and no other write follows. */
+static void a_write_does_not_wait_for_the_next_one(void **state)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
-        struct members *m = cluster_of(seed, 2, MEMBERS_BALANCER);
+        struct members *m = cluster_of(seed, 2, MEMBERS_SUBSCRIPTION);
         members_partition(m, 1);
         members_feed(m, 1, 100 * KAP_MS, 150 * KAP_MS);
-        members_run(m, 3 * KAP_S);
+        members_run(m, HANGS_NS);
         assert_int_equal(members_judge_input(m).refused, 0);
-        members_run(m, 2 * KAP_S);
-        assert_true(members_judge_input(m).refused > 0);
+        for (int i = 0; i < 2; i++)
+            assert_true(members_logged(m, i) > 0);
         members_partition(m, 0);
         members_run(m, 30 * KAP_S);
         assert_true(members_are_united(m));
@@ -759,7 +759,7 @@ int main(int argc, char **argv)
         TEST(a_write_that_was_committed_alone_keeps_its_place),
         TEST(late_writes_of_a_former_follower_are_not_appended),
         TEST(the_leader_is_cut_off_while_a_third_member_returns),
-        TEST(a_held_write_does_not_block_its_client),
+        TEST(a_write_does_not_wait_for_the_next_one),
         TEST(a_suspended_member_holds_its_backlog),
         TEST(the_backlog_of_a_suspended_follower_comes_last),
         TEST(the_side_with_the_data_continues),

@@ -225,10 +225,20 @@ bool input_has_network(const struct kap_delivery *d)
     return d->input.data_at && d->now - d->input.data_at >= REACHED_NS;
 }
 
+/* A write from before the members were missed does not wait for further data, as its client may send none for a long time. If this
+ * member had led then, it would have appended the write at once. */
+static bool has_early_data(const struct kap_delivery *d)
+{
+    for (const struct kap_delivery_write *w = d->input.unlogged; w && w->arrived_at < d->input.unsure_at; w = w->next)
+        if (counts_as_data(d, w))
+            return true;
+    return false;
+}
+
 static bool may_append(const struct kap_delivery *d)
 {
     const bool hands_over = d->view.leaving && d->view.n > 1;
-    return (!d->input.unsure_at || input_has_network(d)) && !hands_over && !d->view.better_at &&
+    return (!d->input.unsure_at || input_has_network(d) || has_early_data(d)) && !hands_over && !d->view.better_at &&
            d->now >= KAP_MAX(d->input.gathers_until, d->listens_until) && !is_any_full(d);
 }
 
@@ -403,13 +413,6 @@ static void answer(struct kap_delivery *d, struct kap_delivery_write *before, bo
     d->input.reader.answer(d->input.reader.ctx, w, is_committed);
 }
 
-/* A client that waits for its response sends no more data, and only these would end the wait. If this member has its network,
- * the client gets the refusal and repeats the write. */
-static bool blocks_its_client(const struct kap_delivery *d, const struct kap_delivery_write *w)
-{
-    return d->input.unsure_at && !d->input.data_at && !w->index && d->now - w->arrived_at >= KAP_TAKEOVER_NS;
-}
-
 static void refuse_overdue(struct kap_delivery *d)
 {
     const bool is_cut_off = d->input.is_minority && d->input.unsure_at && d->now - d->input.unsure_at >= REFUSE_NS;
@@ -417,7 +420,7 @@ static void refuse_overdue(struct kap_delivery *d)
         return;
     d->input.looked_at = d->now;
     for (struct kap_delivery_write *before = NULL, *w; (w = before ? before->next : d->input.first);) {
-        const bool is_overdue = w->patience_ns && (d->now - w->arrived_at >= w->patience_ns || blocks_its_client(d, w));
+        const bool is_overdue = w->patience_ns && d->now - w->arrived_at >= w->patience_ns;
         if ((is_cut_off && w->is_balanced) || is_overdue)
             answer(d, before, false);
         else

@@ -45,6 +45,8 @@ SCENARIOS = [
              ((19, 'stop', 'first'), (34, 'start', 'first')), 55),
     Scenario('dark', 'the member that delivers is cut off from everything for 40 s', 'telegraf',
              ((15, 'dark', 'first'), (55, 'heal')), 80, SILENT),
+    Scenario('dark-at-a-write', 'one of two members is cut off just before Telegraf sends', 'telegraf',
+             ((9.9, 'dark', 'first'), (25, 'heal')), 45, SILENT, members=2),
     Scenario('dark-subscription', 'the same with subscriptions, where old writes wait for it', 'subscription',
              ((10, 'dark', 'first'), (50, 'heal')), 65, SILENT),
     Scenario('dark-bystander', 'a member that delivers nothing is cut off from everything for 60 s', 'subscription',
