@@ -586,22 +586,28 @@ static void subscribed(void **state)
 
 /* ---- members that ask for only some measurements ---- */
 
-/* The leader's last entries reach only some members, and the next leader may have only a part of them. */
-static struct members_input_verdict kill_the_leader_of_selecting_members(uint64_t seed)
+static struct members *selecting_members(uint64_t seed)
 {
     const struct members_options o = {
         .members = 5, .feed = MEMBERS_BALANCER, .gone_ns = 100 * KAP_MS, .selects = true
     };
     struct members *m = members_new(seed, &o);
-    struct kap_random *random = members_random(m);
     members_sim(m)->only = getenv("KAP_ONLY");
     members_sim(m)->silent = !members_sim(m)->only;
     members_run(m, 8 * KAP_S);
     members_feed(m, SOURCES, 200 * KAP_MS, KAP_HOUR);
+    return m;
+}
+
+/* The leader's last entries reach only some members, and the next leader may have only a part of them. */
+static struct members_input_verdict kill_the_leader_of_selecting_members(uint64_t seed)
+{
+    struct members *m = selecting_members(seed);
+    struct kap_random *random = members_random(m);
     for (int round = 0; round < 5; round++) {
         members_run(m, 3 * KAP_S + (int64_t)kap_random_below(random, KAP_S));
         const int leader = members_leader(m);
-        for (int i = 0; i < o.members; i++)
+        for (int i = 0; i < 5; i++)
             if (i != leader && kap_random_below(random, 3))
                 members_stall(m, leader, i, KAP_S);
         members_run(m, (int64_t)kap_random_below(random, 300 * KAP_MS));
@@ -610,7 +616,7 @@ static struct members_input_verdict kill_the_leader_of_selecting_members(uint64_
     return judge(m, "the leader of selecting members is killed", 0);
 }
 
-static void partial_entries_lose_no_point(void **state)
+static void each_partial_entry_has_a_whole_copy(void **state)
 {
     int fetched = 0, unfetched = 0;
     for (uint64_t seed = 1; seed <= seeds(20); seed++) {
@@ -618,7 +624,30 @@ static void partial_entries_lose_no_point(void **state)
         fetched += v.fetched;
         unfetched += v.unfetched;
     }
-    assert_true(fetched > 0 && unfetched > 0);
+    assert_true(fetched > 0);
+    assert_int_equal(unfetched, 0);
+}
+
+/* The last entries have reached only one of the two that are left. */
+static void the_leader_and_all_full_members_are_killed(void **state)
+{
+    int unfetched = 0;
+    for (uint64_t seed = 1; seed <= seeds(10); seed++) {
+        struct members *m = selecting_members(seed);
+        members_run(m, 3 * KAP_S);
+        members_stall(m, members_leader(m), 4, KAP_S);
+        members_run(m, 200 * KAP_MS);
+        for (int i = 0; i < 3; i++)
+            members_kill(m, i);
+        members_run(m, 3 * KAP_S);
+        members_end_feed(m);
+        members_run(m, 30 * KAP_S);
+        const struct members_input_verdict v = members_judge_input(m);
+        assert_true(members_count_once(&v));
+        unfetched += v.unfetched;
+        members_free(m);
+    }
+    assert_true(unfetched > 0);
 }
 
 /* ---- the clock ---- */
@@ -771,7 +800,8 @@ int main(int argc, char **argv)
         TEST(each_member_answers_at_once),
         TEST(kept_and_sent_again),
         TEST(subscribed),
-        TEST(partial_entries_lose_no_point),
+        TEST(each_partial_entry_has_a_whole_copy),
+        TEST(the_leader_and_all_full_members_are_killed),
         TEST(clocks_differ),
         TEST(a_full_reader_slows_the_writes),
         TEST(a_stuck_reader_does_not_stop_the_others),

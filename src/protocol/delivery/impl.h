@@ -63,6 +63,7 @@ enum { PACKET_BYTES = 64 << 10 };
 struct packet {
     struct packet *next;
     uint64_t number;
+    uint64_t held_for; /* see link_hold() */
     size_t n;
     char bytes[];
 };
@@ -75,6 +76,7 @@ struct link {
     size_t in_flight, waits;       /* bytes: sent and not acknowledged; all that are not acknowledged */
     uint64_t stream, number;       /* of this process; a new stream drops the packets of the old one */
     uint64_t in_stream, in_number; /* of the other process: the last packet that was read */
+    uint64_t held_for;             /* of the next packet */
     int64_t resent_at, sent_at;
     int64_t packet_sent_at; /* the latest message that had a packet */
     bool has_gap;           /* a packet from the other process is missing */
@@ -571,6 +573,9 @@ void delivery_check(const struct kap_delivery *d);
 struct peer *peer_named(struct kap_delivery *d, struct kap_str id);     /* NULL: there is none */
 struct peer *peer_of_process(struct kap_delivery *d, uint64_t process); /* NULL: there is none */
 void link_part(struct peer *p, enum part part, struct kap_str bytes);
+/* The parts from now on are not sent until that log entry has its copies (selection_is_copied()), or until link_release(). */
+void link_hold(struct link *l, uint64_t index);
+void link_release(struct link *l);
 void link_reset(struct link *l); /* drops all packets */
 void link_free(struct link *l);
 void link_greet(struct peer *p); /* a message is sent at the next tick */
@@ -775,6 +780,7 @@ void input_done(struct kap_delivery *d);
 void input_tick(struct kap_delivery *d);
 int64_t input_deadline(const struct kap_delivery *d);
 bool input_has_network(const struct kap_delivery *d); /* Members are missed, but clients have reached this one since. */
+bool input_awaits(const struct kap_delivery *d, const struct peer *p); /* that follower neither hangs nor lags */
 void input_step(struct kap_delivery *d, enum kap_delivery_step step);
 void input_begin_leading(struct kap_delivery *d);
 void input_admit(struct kap_delivery *d,
@@ -794,8 +800,8 @@ void selection_begin_view(struct kap_delivery *d, bool has_new_leader);
 void selection_forget(struct peer *p);
 void selection_on_part(struct kap_delivery *d, struct peer *from, struct reader *r);
 void selection_on_entry(struct kap_delivery *d, struct reader *r);
-/* The log entry as that member is to get it. The result is valid until the next call. */
-struct kap_str selection_entry_for(struct kap_delivery *d, const struct peer *to, struct kap_str entry);
+void selection_send(struct kap_delivery *d, struct peer *to, struct kap_str entry); /* the latest one of the log */
+bool selection_is_copied(const struct kap_delivery *d, uint64_t index); /* to the followers that get whole entries */
 
 /* join.c */
 /* False: we are still joining, and this view does not contain us. */
@@ -817,6 +823,12 @@ void join_on_item(struct kap_delivery *d, struct peer *from, enum part part, str
 static inline enum kap_liveness liveness(const struct kap_delivery *d, const struct peer *p)
 {
     return kap_liveness_of(&p->failure, p->contact.heard_at, d->now);
+}
+
+/* The last entry of this leader's log that the member has. */
+static inline uint64_t last_entry_of(const struct kap_delivery *d, const struct peer *p)
+{
+    return p->contact.status.leader == d->process ? p->contact.status.index : 0;
 }
 
 static inline struct kap_str key_text(const struct kap_delivery_key *key)

@@ -340,6 +340,11 @@ static void append_all(struct kap_delivery *d)
     }
 }
 
+bool input_awaits(const struct kap_delivery *d, const struct peer *p)
+{
+    return d->now - p->contact.heard_at <= KAP_WRITE_WAIT_NS && !view_lags(d, p);
+}
+
 /* A write does not wait for a member that hangs, as long as half of the members have it. Those outside the view count if
  * they run: with the silent ones they may form a larger view, in which the write would come after its client's next ones. */
 static void commit(struct kap_delivery *d)
@@ -352,8 +357,8 @@ static void commit(struct kap_delivery *d)
             outside += p->listed && liveness(d, p) != KAP_DOWN && d->now - p->contact.heard_at < KAP_TAKEOVER_NS;
             continue;
         }
-        const uint64_t has = p->contact.status.leader == d->process ? p->contact.status.index : 0;
-        if (has < d->log.last && (d->now - p->contact.heard_at > KAP_WRITE_WAIT_NS || view_lags(d, p))) {
+        const uint64_t has = last_entry_of(d, p);
+        if (has < d->log.last && !input_awaits(d, p)) {
             others++;
             others_have = KAP_MAX(others_have, has);
         } else {

@@ -117,14 +117,6 @@ static void begin_attempts(struct kap_delivery *d, struct chain *c, int64_t wait
         add_due(&d->lead.due, c, d->log.last, d->now);
 }
 
-/* The last log entry that a member has. */
-static uint64_t index_of(const struct kap_delivery *d, struct peer *p)
-{
-    const uint64_t index = p->contact.status.leader == d->process ? p->contact.status.index : 0;
-    join_note_index(p, index);
-    return index;
-}
-
 /* A member that has just joined and is still busy with its start, or that lags, is not waited for. */
 static void look_how_far(struct kap_delivery *d)
 {
@@ -134,7 +126,8 @@ static void look_how_far(struct kap_delivery *d)
         struct peer *p = peer_of_process(d, d->view.members[i].process);
         if (!p)
             continue;
-        const uint64_t index = index_of(d, p);
+        const uint64_t index = last_entry_of(d, p);
+        join_note_index(p, index);
         d->lead.stable = KAP_MIN(d->lead.stable, index);
         if (i < most && !p->join.admitted && !view_lags(d, p))
             d->lead.committed = KAP_MIN(d->lead.committed, index);

@@ -172,7 +172,7 @@ void log_end_entry(struct kap_delivery *d)
     keep(d, d->log.last, entry);
     for (size_t i = 0; i < d->npeers; i++)
         if (view_has(d, d->peers[i].contact.process) || sync_takes_log(&d->peers[i]))
-            link_part(&d->peers[i], PART_LOG_ENTRY, selection_entry_for(d, &d->peers[i], entry));
+            selection_send(d, &d->peers[i], entry);
 }
 
 void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body)
