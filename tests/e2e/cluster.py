@@ -129,9 +129,9 @@ data_dir = "{self.folder}/data"
   name = "default"
 {extra}''')
 
-    def set_task_redundancy(self, count, selects=False):
+    def set_task_redundancy(self, count):
         """Writes are forwarded then, and a member refuses them after a join or a stall. write() repeats them, as clients do."""
-        settings = f'[cluster]\n  task-redundancy = {count}\n' + '  select-measurements = true\n' * selects
+        settings = f'[cluster]\n  task-redundancy = {count}\n'
         self.config.write_text(self.config.read_text().replace('[cluster]\n', settings))
         self.repeats_refused_writes = True
 

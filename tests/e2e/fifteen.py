@@ -26,10 +26,10 @@ def wait_placed(members, copies, seconds=180):
     wait_for('all tasks run', is_placed, seconds, 2)
 
 
-def new_cluster(build, selects=False):
+def new_cluster(build):
     cluster = Cluster(build, [f'server{n}' for n in range(MEMBERS)])
     for member in cluster.members:
-        member.set_task_redundancy(REDUNDANCY, selects)
+        member.set_task_redundancy(REDUNDANCY)
     return cluster
 
 

@@ -44,7 +44,7 @@ class Selection(unittest.TestCase):
         self.tasks = [f'm{n}' for n in range(tasks)]
         self.measurements = [*self.tasks, 'unread']
         for member in self.members:
-            member.set_task_redundancy(redundancy, selects=True)
+            member.set_task_redundancy(redundancy)
         wait_one_view(cluster.start().join().members)
         for name in self.tasks:
             self.members[0].post('/tasks', {'id': name, 'dbrps': DBRPS, 'status': 'enabled', 'script': COUNT.format(name)})

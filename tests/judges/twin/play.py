@@ -27,7 +27,7 @@ from .wire import slow_down
 ACTIONS = (*KINDS, *TRAITS)
 CONFIG = '''http = {{log-enabled = false}}
 logging = {{level = "INFO"}}
-cluster = {{task-redundancy = {case.redundancy}, select-measurements = {selects}}}
+cluster = {{task-redundancy = {case.redundancy}}}
 task = {{fill = {fill}}}
 [[influxdb]]
   enabled = true
@@ -69,8 +69,7 @@ class Both(Stage):
     def set_up(self) -> None:
         case = self.case
         Endpoint(self.receive, self.hub, 80)
-        config = CONFIG.format(case=case, fill=str(bool(case.fill)).lower(), selects=str(not case.fill).lower(),
-                               unsubscribed=str(case.feed != 'subscription').lower())
+        config = CONFIG.format(case=case, fill=str(bool(case.fill)).lower(), unsubscribed=str(case.feed != 'subscription').lower())
         for member, skew in zip(self.everyone, itertools.cycle((0, case.skew, -case.skew))):
             if skew:
                 member.environment = [f'LD_PRELOAD={glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]}', f'FAKETIME={skew:+}',
