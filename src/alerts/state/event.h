@@ -24,6 +24,7 @@ struct kap_event_state {
     /* Only from kap_topics_restore(): */
     bool is_of_run;    /* the run that asks has raised it */
     int64_t raised_ns; /* its kap_event.sequence */
+    uint16_t end;      /* the low bits of kap_topics_ends() after the table has last ended an alert of this ID */
 };
 
 /* What an alert node looks up when a group receives the first message of an event ID. */

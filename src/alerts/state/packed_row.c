@@ -166,14 +166,16 @@ static void finish_loading(struct loading *l, int64_t wall_ns)
 {
     struct kap_topics *ts = l->ts;
     struct kap_alert_change change;
-    struct kap_occurrence *o = kap_state_find(l->t, l->ev->id)->occurrence;
+    struct kap_state *st = kap_state_find(l->t, l->ev->id);
+    struct kap_occurrence *o = st->occurrence;
     const bool is_recent = o && (o->level || wall_ns - kap_alert_marks_latest(&o->marks) <= KAP_LISTED_ENDED_S * KAP_S);
     const bool reports = o && o->worst &&
                          (l->was_known ? o->level != l->level || o->open_ns != l->open_ns : is_recent) &&
                          kap_table_describe_change(ts, o, l->ev, &change);
     if (o && !o->is_ended)
         kap_row_wake(ts, o, 0);
-    ts->table.ends += l->level != KAP_LEVEL_OK && (!o || o->level == KAP_LEVEL_OK);
+    if (l->level != KAP_LEVEL_OK && (!o || o->level == KAP_LEVEL_OK))
+        st->end = (uint16_t)++ts->table.ends;
     kap_rows_expire(ts, wall_ns);
     kap_unlock(&ts->lock);
     if (reports) {

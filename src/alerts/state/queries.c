@@ -51,6 +51,7 @@ static struct kap_event_state state_at(struct kap_topics *ts, struct place at, s
     const struct kap_str packed = kap_state_event(ts, at.topic, at.state);
     ret.is_of_run = kap_event_packed_run(packed, &its_run) && kap_str_eq(its_run, run);
     ret.raised_ns = (int64_t)kap_event_packed_sequence(packed);
+    ret.end = at.state->end;
     if (ret.level == KAP_LEVEL_OK || !o)
         return ret;
     struct kap_event *ev = at.source ? kap_source_event(ts, o, at.source) : kap_row_event(o, packed);

@@ -54,6 +54,7 @@ void kap_state_put(struct kap_topic *t, struct kap_state *st)
         if (!kap_str_eq(kap_state_id(old), kap_state_id(st)))
             continue;
         t->by_level[old->level]--;
+        st->end = old->end;
         st->occurrence = old->occurrence;
         if (st->occurrence)
             st->occurrence->state = st;

@@ -266,7 +266,8 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
         kap_owed_after_event(&e);
     if (e.o && (e.needs_review || (a.was_open && a.has_new_rule)))
         kap_row_wake(ts, e.o, 0);
-    ts->table.ends += ev->is_forced;
+    if (ev->is_forced)
+        a.state->end = (uint16_t)++ts->table.ends;
     if (ret->note) {
         add_head(ret->note, (ret->is_held ? IS_HELD : 0) | (ev->is_forced ? IS_ENDED_BY_TABLE : 0), ev, a.state);
         add_sym(ret->note, ev->rule);
@@ -338,7 +339,8 @@ void kap_topics_follow(struct kap_topics *ts, struct kap_event *ev, struct kap_s
     }
     if (flags & HAS_CELLS)
         kap_decisions_decode(kap_row_occurrence(ts, t, a.state, ev->rule), &r);
-    ts->table.ends += (flags & IS_ENDED_BY_TABLE) != 0;
+    if (flags & IS_ENDED_BY_TABLE)
+        a.state->end = (uint16_t)++ts->table.ends;
     finish_event(ts, &a, ev, flags & IS_HELD, wall_ns);
     run_internals(ts, &in, ev, now_ns);
 }

@@ -20,6 +20,7 @@ struct kap_state { /* of one event ID; followed by the ID and its latest event i
     enum kap_level level : 2, sent : 2; /* the present level; that of the latest event that was not held back */
     unsigned pattern : 4; /* number of a pattern of the topic, from 1; 0: none, the event is stored as a whole */
     bool fresh : 1;       /* changed since the last check (quiet.c) */
+    uint16_t end;         /* kap_topics_ends() after the table has last ended its alert; it wraps around */
     char bytes[];
 };
 

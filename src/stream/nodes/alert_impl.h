@@ -43,7 +43,8 @@ struct latest {
     uint64_t id; /* its hash and that of the group; 0: a free slot */
     int64_t time_ns, duration_ns;
     enum kap_level level;
-    bool is_of_run; /* these two as in struct kap_event_state */
+    bool is_of_run; /* these three as in struct kap_event_state */
+    uint16_t end;
     int64_t raised_ns;
 };
 

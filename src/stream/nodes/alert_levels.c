@@ -229,7 +229,7 @@ static struct latest known_of(struct kap_node *n, const struct state *s, const s
     struct latest known = { .time_ns = INT64_MIN };
     struct kap_event_state st;
     if (sv->alert_restore && sv->alert_restore(sv->ctx, &who, &st))
-        known = (struct latest){ id, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.raised_ns };
+        known = (struct latest){ id, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.end, st.raised_ns };
     const struct latest *latest = s->latest ? &s->latest[(id >> 32) % LATEST_SLOTS] : NULL;
     return latest && latest->id == id && latest->time_ns >= known.time_ns ? *latest : known;
 }
@@ -430,8 +430,10 @@ void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, con
     const uint32_t ends = *s->ends;
     const struct latest known = alert_event_id(n, s, sub, &id) ? known_of(n, s, sub->group, id)
                                                                : (struct latest){ .time_ns = INT64_MIN };
-    /* Another replica has followed the end first, and has opened the alert again. If it is ahead, a later message looks again. */
-    const bool is_reopened = kap_node_has_replicas(n) && known.level != KAP_LEVEL_OK &&
+    const bool is_among_ends = (uint16_t)(known.end - g->ends - 1) < ends - g->ends;
+    /* Another replica has followed the end first, and has opened the alert again. If it is ahead, a later message looks again.
+     * A later beginning alone does not show this, as the other side of a partition may have missed the first points. */
+    const bool is_reopened = is_among_ends && kap_node_has_replicas(n) && known.level != KAP_LEVEL_OK &&
                              beginning_of(&known) > g->first_ns;
     if (is_reopened && known.time_ns > time_ns)
         return;
