@@ -133,6 +133,7 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
                                              .peers = d->peers,
                                              .alerts = d->alerts,
                                              .engine = d->engine,
+                                             .data_dir = d->data_dir,
                                              .log = d->input_log,
                                              .stores_responses = d->services.api.alerts_are_stored,
                                              .definitions = d->definitions,

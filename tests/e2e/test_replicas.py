@@ -38,8 +38,8 @@ echo "$level" >>levels
 
 
 class Replicas(unittest.TestCase):
-    def begin(self, nodes='', source="stream|from().measurement('m')", config=CONFIG, changes=''):
-        """The task is older than the cluster."""
+    def begin(self, nodes='', source="stream|from().measurement('m')", config=CONFIG, changes='', earlier=''):
+        """The task is older than the cluster, and so are the points `earlier`."""
         self.sink = Sink()
         self.addCleanup(self.sink.close)
         self.cluster = self.enterContext(Cluster(BUILD, ('a', 'b'), config))
@@ -47,6 +47,9 @@ class Replicas(unittest.TestCase):
         script = (f"{source}.groupBy('host'){nodes}|alert().id('{{{{ index .Tags \"host\" }}}}')"
                   f".crit(lambda: \"v\" > 0).stateChangesOnly({changes}).post('{self.sink.url}')")
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
+        if earlier:
+            self.members[0].write(earlier, precision='s')
+            time.sleep(2.5)  # A new member gets the points of the last two seconds.
         self.cluster.join()
         self.await_tasks()
 
@@ -266,6 +269,45 @@ class Replicas(unittest.TestCase):
             first.write('\n'.join(f'm,host=h v=1 {START + n}' for n in seconds), precision='s')
             self.sent(seconds.start)
         self.assertEqual([d.event['duration'] // 10**9 for d in self.sink.all() if d.event['duration']], [10, 20])
+
+    def test_an_alert_keeps_its_beginning_if_the_other_side_has_seen_it_later(self):
+        self.begin(changes='10s')
+        first, second = self.members
+        first.write(f'm,host=h v=0 {START - 1}\nm,host=ends v=1 {START - 1}', precision='s')
+        self.sent(1)
+        second.stop()
+        for n in range(4):  # It gets data for a longer time, so its tasks continue.
+            first.write(f'm,host=h v=1 {START + n}', precision='s')
+            time.sleep(1)
+        first.process.send_signal(signal.SIGSTOP)
+        second.start()
+        wait_for('its task runs', second.running, 30)
+        second.write(f'm,host=h v=1 {START + 2}\nm,host=ends v=0 {START + 2}', precision='s')
+        wait_for('its events', lambda: len(self.sink.all()) >= 5, 30)
+        first.process.send_signal(signal.SIGCONT)
+        self.await_tasks()
+        for seconds in range(4, 5), range(5, 25):
+            first.write('\n'.join(f'm,host=h v=1 {START + n}' for n in seconds), precision='s')
+            self.sent(seconds.start)
+        events = [d.event for d in self.sink.all() if d.event['id'] == 'h' and d.event['duration']]
+        self.assertEqual([(event['time'][-3:-1], event['duration'] // 10**9) for event in events], [('30', 10), ('40', 20)])
+
+    def test_a_point_that_a_member_has_never_had_counts_once_when_it_leads_after_a_restart_of_all(self):
+        lines = '\n'.join(f'm,host=h v=0 {START + n * n}' for n in range(10))
+        self.begin("|stateCount(lambda: TRUE).as('n')|httpOut('out')", earlier=lines)
+        first, second = self.members
+        wait_for('it has stored the known points', (second.folder / 'data/known-points.checkpoint').exists)
+        first.stop()
+        second.write(f'm,host=h v=0 {START + 100}', precision='s')
+        second.stop()
+        self.cluster.start()
+        self.await_tasks()
+        self.assertTrue(second.stats('kapacitor_alerts')['leads'])
+        second.write(f'{lines}\nm,host=h v=0 {START + 101}', precision='s')
+        self.sent(1)
+        for member in self.members:
+            series, = (s for s in member.get('/tasks/t/out')['series'] if s['tags']['host'] == 'h')
+            self.assertEqual(series['values'][0][series['columns'].index('n')], 12)
 
     def check_brought_point(self, nodes=''):
         self.begin("|stateCount(lambda: TRUE).as('n')|httpOut('out')" + nodes)

@@ -26,7 +26,7 @@ void kap_known_remove_from(struct kap_known *k, struct kap_line_batch *b);
 int64_t kap_known_since(const struct kap_known *k); /* it has the hashes of all points after this position */
 size_t kap_known_bytes(const struct kap_known *k);
 
-/* A copy for another member. Reading returns NULL if it is damaged. */
+/* A copy for another member, or for the next process: a change of its layout needs a new format in recall.c. Reading returns NULL if it is damaged. */
 void kap_known_write(const struct kap_known *k, struct kap_buf *out);
 struct kap_known *kap_known_read(struct kap_str bytes);
 

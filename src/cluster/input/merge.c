@@ -12,47 +12,10 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "inputs/log/feed.h"
+#include "inputs/log/log.h"
 
 #define AGAIN_NS (50 * KAP_MS)
 #define NOBODY_NS (2 * KAP_S) /* after which a leader continues without a member that is in step */
-
-/* ---- the input log ---- */
-
-void order_read_log(struct kap_order *o, int64_t after_ns, int64_t until_ns,
-                    bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx)
-{
-    if (o->opts.log && after_ns < until_ns)
-        kap_input_log_read_span(o->opts.log, o->opts.engine, after_ns, until_ns, fn, ctx);
-}
-
-static bool recall(void *known, int64_t position_ns, struct kap_line_batch *b)
-{
-    kap_known_add(known, b, position_ns);
-    return true;
-}
-
-void order_recall_into(struct kap_order *o, struct kap_known *known, int64_t after_ns, int64_t until_ns)
-{
-    order_read_log(o, after_ns, until_ns, recall, known);
-}
-
-void order_recall_points(struct kap_order *o, int64_t position_ns)
-{
-    const struct kap_input_log_stats log = o->opts.log ? kap_input_log_stats(o->opts.log)
-                                                       : (struct kap_input_log_stats){ 0 };
-    const int64_t last_ns = KAP_MIN(log.last_ns, position_ns);
-    const int64_t since_ns = log.first_ns ? KAP_MAX(last_ns - KAP_KNOWN_NS, log.first_ns - 1) : position_ns;
-    struct kap_known *known = kap_known_new(KAP_KNOWN_POINTS, since_ns);
-    order_recall_into(o, known, since_ns, position_ns);
-    kap_lock(&o->known_lock);
-    kap_known_free(o->known);
-    o->known = known;
-    o->applied_ns = KAP_MAX(o->applied_ns, last_ns);
-    kap_unlock(&o->known_lock);
-}
-
-/* ---- the merge ---- */
 
 static bool leads(struct kap_order *o)
 {
@@ -181,6 +144,7 @@ void order_continue_merge(struct kap_order *o)
     if (m->nformer == 0 || m->theirs || m->unanswered > 0)
         return;
     order_drop_former(m);
+    o->has_merged = true;
     order_end_merge(o);
 }
 

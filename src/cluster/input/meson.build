@@ -5,6 +5,7 @@ sources += files(
     'known.c',
     'merge.c',
     'order.c',
+    'recall.c',
     'requests.c',
     'responses.c',
     'selection.c',

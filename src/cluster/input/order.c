@@ -298,7 +298,8 @@ struct kap_handover_feed kap_order_feed(struct kap_order *o)
                                        order_select,
                                        order_knows_all,
                                        order_learn,
-                                       order_recover };
+                                       order_recover,
+                                       order_store_known };
 }
 
 void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w)

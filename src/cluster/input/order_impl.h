@@ -2,7 +2,8 @@
  *   order      members and views, on the loop        writes     from any thread to the replicated log
  *   apply      the thread that reads the entries     merge      what that thread does after this member has joined a view
  *   forwarded  the databases behind a balancer       responses  those of external systems, on the disk
- *   requests   to another member, for its input      selection  only the measurements that this member's tasks read */
+ *   requests   to another member, for its input      selection  only the measurements that this member's tasks read
+ *   recall     the known points after a start */
 #ifndef KAP_CLUSTER_INPUT_ORDER_IMPL_H
 #define KAP_CLUSTER_INPUT_ORDER_IMPL_H
 
@@ -118,6 +119,7 @@ struct kap_order {
     _Atomic bool refuses;           /* forwarded databases, as this member is being removed */
     _Atomic bool awaits_older;      /* a member of an older release runs */
     _Atomic bool wants_tick;        /* a tick is on its way */
+    _Atomic bool has_merged;        /* since it has last stored its known points */
     _Atomic unsigned epoch;         /* counts how often this member has entered or left a view */
     _Atomic unsigned merged;        /* the epoch in which it has all input of its view */
     _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
@@ -189,11 +191,14 @@ void *order_apply_all(void *order);
 void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, const struct kap_entry_time *at);
 bool order_pause(struct kap_order *o, int64_t ns); /* false: the thread is to end */
 
-/* merge.c; on that thread, except for the first one */
+/* recall.c; on that thread, except for the first two */
+void order_store_known(void *order);
 void order_read_log(struct kap_order *o, int64_t after_ns, int64_t until_ns,
                     bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx);
 void order_recall_into(struct kap_order *o, struct kap_known *known, int64_t after_ns, int64_t until_ns);
 void order_recall_points(struct kap_order *o, int64_t position_ns);
+
+/* merge.c; on that thread */
 void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first);
 void order_continue_merge(struct kap_order *o);
 void order_end_merge(struct kap_order *o);

@@ -432,6 +432,8 @@ static void *drive(void *arg)
         if (stays)
             handover_see_to_selection(h);
         renew_copies(h);
+        if (!h->seekers) /* Tasks must not wait for the disk. */
+            h->opts.feed.store_known(h->opts.feed.ctx);
         handover_give_expire(h, false);
         size_t seeking = 0;
         for (const struct seeker *s = h->seekers; s; s = s->next)

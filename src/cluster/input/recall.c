@@ -1,0 +1,83 @@
+/* The known points after a start. They are read from the input log. That log lacks the points of the times in which this member was
+ * away, so it also stores a copy of the known points after each merge. */
+#include "cluster/input/order_impl.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "inputs/log/feed.h"
+#include "tasks/checkpoint.h"
+
+#define COPY KAP_STR("known-points")
+enum { COPY_FORMAT = 1 }; /* of kap_known_write() */
+
+void order_read_log(struct kap_order *o, int64_t after_ns, int64_t until_ns,
+                    bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx)
+{
+    if (o->opts.log && after_ns < until_ns)
+        kap_input_log_read_span(o->opts.log, o->opts.engine, after_ns, until_ns, fn, ctx);
+}
+
+static bool recall(void *known, int64_t position_ns, struct kap_line_batch *b)
+{
+    kap_known_add(known, b, position_ns);
+    return true;
+}
+
+void order_recall_into(struct kap_order *o, struct kap_known *known, int64_t after_ns, int64_t until_ns)
+{
+    order_read_log(o, after_ns, until_ns, recall, known);
+}
+
+void order_store_known(void *order)
+{
+    struct kap_order *o = order;
+    if (!o->has_merged || !o->opts.log)
+        return;
+    KAP_AUTO_BUF struct kap_buf copy = { 0 };
+    kap_lock(&o->known_lock);
+    const int64_t position_ns = o->applied_ns;
+    if (o->known && order_is_in_step(o) && atomic_exchange(&o->has_merged, false))
+        kap_known_write(o->known, &copy);
+    kap_unlock(&o->known_lock);
+    KAP_AUTO_FREE char *temporary = NULL;
+    struct kap_error err;
+    const char *dir = o->opts.data_dir;
+    if (copy.n &&
+        (kap_checkpoint_write(dir, COPY, COPY_FORMAT, kap_buf_str(&copy), position_ns, &temporary, &err) != KAP_OK ||
+         kap_checkpoint_commit(dir, COPY, temporary, &err) != KAP_OK))
+        kap_log(KAP_LOG_WARN, "cluster", "cannot store the hashes of recent points", kap_kv_s("err", err.msg));
+}
+
+/* NULL: there is no copy from after that position. */
+static struct kap_known *load_copy(struct kap_order *o, int64_t after_ns, int64_t *ret_position_ns)
+{
+    KAP_AUTO_BUF struct kap_buf copy = { 0 };
+    struct kap_error err;
+    bool is_other_format;
+    if (!o->opts.log || !kap_checkpoint_position(o->opts.data_dir, COPY, ret_position_ns) ||
+        *ret_position_ns <= after_ns)
+        return NULL;
+    if (kap_checkpoint_read(o->opts.data_dir, COPY, COPY_FORMAT, &copy, &is_other_format, &err) == KAP_OK)
+        return is_other_format ? NULL : kap_known_read(kap_buf_str(&copy));
+    kap_log(KAP_LOG_WARN, "cluster", "cannot read the hashes of recent points", kap_kv_s("err", err.msg));
+    return NULL;
+}
+
+void order_recall_points(struct kap_order *o, int64_t position_ns)
+{
+    const struct kap_input_log_stats log = o->opts.log ? kap_input_log_stats(o->opts.log)
+                                                       : (struct kap_input_log_stats){ 0 };
+    const int64_t last_ns = KAP_MIN(log.last_ns, position_ns);
+    int64_t since_ns;
+    struct kap_known *known = load_copy(o, last_ns - KAP_KNOWN_NS, &since_ns);
+    if (!known) {
+        since_ns = log.first_ns ? KAP_MAX(last_ns - KAP_KNOWN_NS, log.first_ns - 1) : position_ns;
+        known = kap_known_new(KAP_KNOWN_POINTS, since_ns);
+    }
+    order_recall_into(o, known, since_ns, position_ns);
+    kap_lock(&o->known_lock);
+    kap_known_free(o->known);
+    o->known = known;
+    o->applied_ns = KAP_MAX(o->applied_ns, last_ns);
+    kap_unlock(&o->known_lock);
+}
