@@ -371,12 +371,23 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
         kap_rpc_read_frames(c);
 }
 
+/* TCP doubles the pause between two retransmissions, so a cut of 3 s would last 6 s. Linux before 6.15 refuses this option. */
+static void limit_retransmission_pause(const struct conn *c)
+{
+    enum { OPTION_RTO_MAX_MS = 44 }; /* TCP_RTO_MAX_MS, which the C library does not define yet */
+    const int lowest_ms = 1000;
+    uv_os_fd_t fd;
+    if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0)
+        (void)setsockopt(fd, IPPROTO_TCP, OPTION_RTO_MAX_MS, &lowest_ms, sizeof lowest_ms);
+}
+
 void kap_rpc_conn_opened(struct conn *c)
 {
     struct kap_error err;
     c->open = true;
     c->opened_ns = c->heard_ns = kap_rpc_now_ns();
     uv_tcp_nodelay(&c->tcp, 1);
+    limit_retransmission_pause(c);
     if (c->net->config.tls)
         c->tls = kap_tls_stream_new(c->net->config.tls, c->dialled);
     uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
