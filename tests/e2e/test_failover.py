@@ -24,13 +24,15 @@ class Failover(unittest.TestCase):
     maxDiff = None
     tests_per_part = 1
 
-    def start(self, size, script, redundancy=1):
+    def start(self, size, script, redundancy=1, without_log=0):
         """Defines 24 tasks. Returns the members in the order of their numbers of tasks."""
         cluster = Cluster(BUILD, [f'server{n}' for n in range(size)], '[task]\n  snapshot-interval = "2s"\n')
         self.addCleanup(cluster.__exit__, None, None, None)
         members = cluster.members
         for member in members:
             member.set_task_redundancy(redundancy)
+        for member in members[:without_log]:
+            member.config.write_text(member.config.read_text() + '[input]\n  size = "0"\n')
         wait_one_view(cluster.start().join().members)
         self.tasks = {f't{n}' for n in range(24)}
         for task in self.tasks:
@@ -96,6 +98,20 @@ class Failover(unittest.TestCase):
             members[-1].start()
             return members
         self.check_deadman(restart)
+
+    def test_a_deadman_does_not_alert_for_missed_points_that_no_other_member_has_logged(self):
+        sink, hosts = Sink(), set(HOSTS)
+        self.addCleanup(sink.close)
+        other, restarts = sorted(self.start(2, lambda task: DEADMAN % (task, sink.url), without_log=1), key=lambda m: m.hostname)
+        feeder = Feeder([other], lambda: ''.join(f'm,host={host} v=1 {time.time_ns()}\n' for host in tuple(hosts)), 0.1)
+        self.addCleanup(feeder.stop)
+        wait_for('the tasks know the hosts', lambda: feeder.sent >= 3 * 30)
+        restarts.kill()
+        time.sleep(2)  # It misses the points of a whole interval, and is back before its tasks move.
+        restarts.start()
+        hosts.remove('during')
+        wait_for('all tasks miss a host', lambda: {d.event['message'] for d in sink.all() if d.event['id'] == 'during'} == self.tasks)
+        self.assertEqual({d.event['id'] for d in sink.all()} & set(HOSTS), {'during'})
 
     def test_a_deadman_that_is_reloaded_misses_no_interval(self):
         def reload(members, tasks):

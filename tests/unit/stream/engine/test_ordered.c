@@ -6,6 +6,7 @@
 #include "stream/engine/held_input.h"
 #include "stream/engine/ordered.h"
 #include "stream/engine/recovery.h"
+#include "stream/runtime/point_set.h"
 
 #include <stdatomic.h>
 
@@ -345,8 +346,10 @@ static struct kap_recovery *recovery_of(struct member *m, const struct entry *fr
     return r;
 }
 
-/* Whether the task has the output of one that has run on. Its input log is complete after `complete_ms`. */
-static bool moves_unchanged(struct kap_random *r, const char *script, int64_t complete_ms)
+enum lack { LACKS_NOTHING, HAS_GAP, WAS_FILLED, READS_STATISTICS };
+
+/* Whether the task has the output of one that has run on. */
+static bool moves_unchanged(struct kap_random *r, const char *script, enum lack lack)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct entry entries[ENTRIES];
@@ -363,14 +366,19 @@ static bool moves_unchanged(struct kap_random *r, const char *script, int64_t co
     struct kap_hold *hold = kap_engine_hold(second->engine, &db_rp, 1, 1 << 20);
     const uint32_t since = kap_hold_mark(hold);
     struct kap_recovery *recovery = recovery_of(second, entries, held);
+    struct kap_point_set *read = lack == WAS_FILLED ? kap_point_set_new() : NULL;
+    if (lack == READS_STATISTICS)
+        kap_engine_expect_statistics(second->engine, db_rp.db, db_rp.rp);
     apply_to_both(first, second, held, started);
     start(second, script,
           (struct kap_task_options){ .snapshot = kap_buf_str(&state),
                                      .held = { .hold = hold,
                                                .since = since,
+                                               .read = read,
                                                .recovery = recovery,
                                                .position_ns = position_ns,
-                                               .complete_after_ns = START_NS + complete_ms * KAP_MS } });
+                                               .complete_after_ns = START_NS + (lack == HAS_GAP ? KAP_MINUTE : 0) } });
+    kap_point_set_unref(read);
     kap_hold_free(hold);
     kap_recovery_unref(recovery);
     apply_to_both(first, second, started, entries + ENTRIES);
@@ -386,12 +394,15 @@ static bool moves_unchanged(struct kap_random *r, const char *script, int64_t co
 static void check_move(struct kap_random *r)
 {
     const char *const counts = FROM "|stats(100ms)|derivative('emitted').unit(1s).nonNegative()|gather()";
-    assert_true(moves_unchanged(r, scripts[1], 0));
-    assert_true(moves_unchanged(r, "stream|stats(1s)|gather()\n" FROM ".where(lambda: \"host\" == 'a')", 0));
-    assert_true(moves_unchanged(r, counts, 0));
+    assert_true(moves_unchanged(r, scripts[1], LACKS_NOTHING));
+    assert_true(
+        moves_unchanged(r, "stream|stats(1s)|gather()\n" FROM ".where(lambda: \"host\" == 'a')", LACKS_NOTHING));
+    assert_true(moves_unchanged(r, counts, LACKS_NOTHING));
     /* These leave the intervals out, as their counts could be too low. */
-    assert_false(moves_unchanged(r, counts, 60000));
-    assert_false(moves_unchanged(r, FROM "|barrier().idle(1s)|stats(100ms)|gather()", 0));
+    assert_false(moves_unchanged(r, counts, HAS_GAP));
+    assert_false(moves_unchanged(r, counts, WAS_FILLED));
+    assert_false(moves_unchanged(r, counts, READS_STATISTICS));
+    assert_false(moves_unchanged(r, FROM "|barrier().idle(1s)|stats(100ms)|gather()", LACKS_NOTHING));
 }
 
 TEST(stats_report_the_intervals_since_the_checkpoint_if_the_input_log_is_complete)
