@@ -48,11 +48,16 @@ const struct kap_registry *kap_tasks_registry(const struct kap_tasks *t)
     return t->opt.registry;
 }
 
-void kap_tasks_end(struct kap_tasks *t)
+static void begin_no_more_work(struct kap_tasks *t)
 {
     kap_tasks_unregister(t);
     t->ending = true;
     kap_timer_stop(&t->saver);
+}
+
+void kap_tasks_end(struct kap_tasks *t)
+{
+    begin_no_more_work(t);
     kap_tasks_catch_up(t);
 }
 
@@ -60,9 +65,7 @@ bool kap_tasks_free(struct kap_tasks *t)
 {
     if (t == NULL)
         return true;
-    kap_tasks_unregister(t);
-    t->ending = true;
-    kap_timer_stop(&t->saver);
+    begin_no_more_work(t);
     kap_tasks_stop(t);
     if (t->opt.engine)
         kap_engine_on_failure(t->opt.engine, NULL, NULL);
