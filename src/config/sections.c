@@ -237,6 +237,7 @@ static void cluster_init(void *config)
     *(struct kap_config_cluster *)config = (struct kap_config_cluster){ .bind_address = KAP_STR(":9090"),
                                                                         .advertise_address = KAP_STR(""),
                                                                         .roles = { worker_role, 1 },
+                                                                        .select_measurements = true,
                                                                         .shared_secret = KAP_STR("") };
 }
 static const struct kap_prop cluster_props[] = {
@@ -255,7 +256,7 @@ static const struct kap_prop cluster_props[] = {
         "Number of members that run each task. 0: all."),
     SET(BOOL, struct kap_config_cluster, select_measurements, "select-measurements", "true",
         "With task-redundancy, this member gets only the measurements that its tasks read. false: it gets all, so "
-        "that it can continue any task if it is the only member left."),
+        "that it has the recent points of any task that it takes over."),
     KEY(STRINGS, struct kap_config_cluster, join, "join",
         "RPC addresses of the servers that form one cluster, such as [\"serverA:9091\", \"serverB:9091\"]. The list "
         "may be "
