@@ -24,8 +24,8 @@ class Failover(unittest.TestCase):
     maxDiff = None
     tests_per_part = 1
 
-    def start(self, size, script, redundancy=1, without_log=0):
-        """Defines 24 tasks. Returns the members in the order of their numbers of tasks."""
+    def start(self, size, script, redundancy=1, without_log=0, tasks=24):
+        """Returns the members in the order of their numbers of tasks."""
         cluster = Cluster(BUILD, [f'server{n}' for n in range(size)], '[task]\n  snapshot-interval = "2s"\n')
         self.addCleanup(cluster.__exit__, None, None, None)
         members = cluster.members
@@ -34,12 +34,19 @@ class Failover(unittest.TestCase):
         for member in members[:without_log]:
             member.config.write_text(member.config.read_text() + '[input]\n  size = "0"\n')
         wait_one_view(cluster.start().join().members)
-        self.tasks = {f't{n}' for n in range(24)}
+        self.tasks = {f't{n}' for n in range(tasks)}
         for task in self.tasks:
             members[0].post('/tasks', {'id': task, 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled',
                                        'script': script(task)})
-        wait_for('the tasks are placed', lambda: sorted(t for m in members for t in m.running()) == sorted([*self.tasks] * redundancy))
+        self.await_placement(members, redundancy)
         return sorted(members, key=lambda m: len(m.running()))
+
+    def await_placement(self, members, redundancy):
+        def is_placed():
+            running = [m.running() for m in members]
+            return all(m.stats('kapacitor_handover')['seeking'] == 0 for m in members) and \
+                sorted(task for tasks in running for task in tasks) == sorted([*self.tasks] * redundancy)
+        wait_for('the tasks are placed', is_placed, MOVE_SECONDS)
 
     def test_a_single_survivor_runs_all_tasks_in_time(self):
         survivor, *others = self.start(5, lambda task: 'stream|from()')
@@ -52,6 +59,25 @@ class Failover(unittest.TestCase):
         for member in others:
             member.kill(signal.SIGSTOP)
         wait_for('the survivor runs all tasks', lambda: survivor.running() == self.tasks, MOVE_SECONDS, 0.25)
+
+    def test_a_task_that_loses_both_replicas_continues_from_the_checkpoint_of_its_standby(self):
+        members = self.start(4, lambda task: "stream|from()|cumulativeSum('v').as('v')|httpOut('out')", 2, without_log=4, tasks=60)
+        left = members[:2]
+        members[0].write('m v=1')
+        left[0].stop()  # A recent start must not count as a newer state.
+        left[0].start()
+        self.await_placement(members, 2)
+        wait_for('each task has a copy that will be left',
+                 lambda: all(any((m.folder / f'data/checkpoints/{task}.checkpoint').exists() for m in left) for task in self.tasks))
+        kill_together(members[2:])
+        self.await_placement(left, 2)
+        left[0].write('m v=2')
+
+        def sums():
+            rows = {task: left[0].get(f'/tasks/{task}/out')['series'] for task in self.tasks}
+            return {task: series[0]['values'][0][1] if series else 0 for task, series in rows.items()}
+        wait_for('all tasks have the point', lambda: min(sums().values()) >= 2)
+        self.assertEqual(sums(), dict.fromkeys(self.tasks, 3))
 
     def check_deadman(self, disturb, redundancy=1):
         """Hosts fall silent around disturb(members, tasks). It returns the members that run, and leaves one task alone."""

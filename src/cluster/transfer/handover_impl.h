@@ -86,7 +86,7 @@ struct kap_handover {
     struct seeker *seekers; /* the thread's, as are the next two */
     bool was_alone;         /* since it refuses clients */
     bool outlived;          /* others continued when this member was stopped before this start */
-    /* when the states were saved that tasks started with here, by the wall clock; 0: there were none */
+    /* The position up to which the previous process has had input. 0: it had none, or the tasks of this start have begun. */
     _Atomic int64_t state_ns;
     struct handover_selection selection;
     pthread_t thread;

@@ -51,7 +51,8 @@ void handover_recall(struct kap_handover *h)
     h->outlived = take_note(h, OUTLIVED, &note);
     if (take_note(h, STOPPED, &note) && note.n >= sizeof stopped_ns)
         memcpy(&stopped_ns, note.p, sizeof stopped_ns);
-    atomic_store(&h->state_ns, KAP_MAX(stopped_ns, o->log ? kap_input_log_stats(o->log).last_ns : 0));
+    const int64_t logged_ns = o->log ? kap_input_log_stats(o->log).last_ns : 0;
+    atomic_store(&h->state_ns, h->seekers ? KAP_MAX(stopped_ns, logged_ns) : 0);
     struct kap_recovery *recovery = h->seekers ? kap_input_log_read_last(o->log, o->engine, o->checkpoint_interval_ns)
                                                : NULL;
     for (struct seeker *s = h->seekers; s; s = s->next) {

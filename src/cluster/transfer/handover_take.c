@@ -305,16 +305,19 @@ static void begin_from_donor(struct kap_handover *h, struct seeker *s)
  * differ otherwise. It is the one with the newest state, else the one that comes first for the task. This does not depend on
  * which members are known to be alive, as both may have just started. All members must find the same order, or each would wait
  * for another one. So it depends only on what both of them know.
- * After a restart it is the same member for all tasks, which then share one reading of the past. */
+ * After a restart it is the same member for all tasks, which then share one reading of the past. Later the checkpoints count. */
 static bool fills_first(const struct kap_handover *h, const struct seeker *s, const char *member,
                         const struct presence *there)
 {
     if (there->presence != KAP_TASK_SEEKING)
         return false;
     const int64_t state_ns = atomic_load(&h->state_ns);
-    if (there->fills || there->state_ns != state_ns)
-        return there->fills || there->state_ns > state_ns;
-    return kap_rendezvous_before(kap_str(state_ns ? "" : s->id), kap_str(member), kap_str(h->opts.self));
+    const int64_t own_ns = state_ns ? state_ns : kap_tasks_saved_position(h->tasks, kap_str(s->id));
+    const int64_t other_ns = there->state_ns ? there->state_ns : there->saved_ns;
+    if (there->fills || other_ns != own_ns)
+        return there->fills || other_ns > own_ns;
+    return kap_rendezvous_before(kap_str(state_ns && there->state_ns ? "" : s->id), kap_str(member),
+                                 kap_str(h->opts.self));
 }
 
 /* A member has all responses since its start, so the one that has run longest knows the oldest requests. */
@@ -408,15 +411,19 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
 
 static void drop_started(struct kap_handover *h)
 {
+    bool is_starting = false;
     for (struct seeker **at = &h->seekers; *at;) {
         struct seeker *s = *at;
         if (!s->started) {
+            is_starting |= s->is_restart;
             at = &s->next;
             continue;
         }
         *at = s->next;
         handover_seeker_free(s);
     }
+    if (!is_starting)
+        atomic_store(&h->state_ns, 0);
 }
 
 /* All that seek, as an array. */
