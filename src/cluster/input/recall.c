@@ -54,13 +54,15 @@ static struct kap_known *load_copy(struct kap_order *o, int64_t after_ns, int64_
     KAP_AUTO_BUF struct kap_buf copy = { 0 };
     struct kap_error err;
     bool is_other_format;
-    if (!o->opts.log || !kap_checkpoint_position(o->opts.data_dir, COPY, ret_position_ns) ||
+    const char *dir = o->opts.data_dir;
+    const enum kap_status st = o->opts.log ? kap_checkpoint_read(dir, COPY, COPY_FORMAT, &copy, &is_other_format, &err)
+                                           : KAP_ENOTFOUND;
+    if (st != KAP_OK && st != KAP_ENOTFOUND)
+        kap_log(KAP_LOG_WARN, "cluster", "cannot read the hashes of recent points", kap_kv_s("err", err.msg));
+    if (st != KAP_OK || is_other_format || !kap_checkpoint_position(dir, COPY, ret_position_ns) ||
         *ret_position_ns <= after_ns)
         return NULL;
-    if (kap_checkpoint_read(o->opts.data_dir, COPY, COPY_FORMAT, &copy, &is_other_format, &err) == KAP_OK)
-        return is_other_format ? NULL : kap_known_read(kap_buf_str(&copy));
-    kap_log(KAP_LOG_WARN, "cluster", "cannot read the hashes of recent points", kap_kv_s("err", err.msg));
-    return NULL;
+    return kap_known_read(kap_buf_str(&copy));
 }
 
 void order_recall_points(struct kap_order *o, int64_t position_ns)
