@@ -456,6 +456,30 @@ static void the_side_with_the_data_continues(void **state)
     }
 }
 
+/* A member that has started apart joins the other one, although only it has had data. The backlog of the other one is in no order. */
+static void a_held_backlog_comes_after_the_points_that_are_brought(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct members *m = cluster_of(seed, 2, MEMBERS_SUBSCRIPTION);
+        const int leader = members_leader(m);
+        members_sim(m)->link.delay_ns = (int64_t)seed * 30 * KAP_MS;
+        members_stop(m, !leader);
+        members_run(m, KAP_S);
+        members_start(m, !leader);
+        members_break_one_way(m, leader, !leader);
+        members_run(m, KAP_S);
+        members_partition(m, 1U << leader);
+        members_run(m, 10 * KAP_S);
+        members_feed(m, SOURCES, KAP_S, KAP_HOUR);
+        members_away(m, PAUSE, leader, 20 * KAP_S);
+        members_partition(m, 0);
+        members_break(m, leader, !leader, false);
+        members_run(m, 5 * KAP_S);
+        assert_int_equal(members_leader(m), leader);
+        judge(m, "a held backlog and brought points", 0);
+    }
+}
+
 /* Two members do not reach each other, and all others reach both. */
 static void one_broken_connection(void **state)
 {
@@ -792,6 +816,7 @@ int main(int argc, char **argv)
         TEST(a_suspended_member_holds_its_backlog),
         TEST(the_backlog_of_a_suspended_follower_comes_last),
         TEST(the_side_with_the_data_continues),
+        TEST(a_held_backlog_comes_after_the_points_that_are_brought),
         TEST(one_broken_connection),
         TEST(a_restarted_member_joins_through_a_third_one),
         TEST(all_are_killed_and_started_in_turn),

@@ -107,6 +107,7 @@ struct contact {                 /* what the messages of a member show */
         int64_t latest_ns;
         bool leaves, incomplete;
         bool awaits, is_full; /* it has writes that wait for their answer; see kap_delivery_set_full() */
+        bool brings;          /* see input_brings() */
     } status;
     bool left_well; /* it left its view before its restart, and has delivered nothing since */
 };
@@ -142,7 +143,7 @@ struct peer_join {       /* on the leader, while the member joins */
 struct received_write { /* of another member, on the leader */
     struct received_write *next;
     uint64_t digest;
-    int64_t arrived_ns;     /* at that member, by the cluster's clock */
+    int64_t arrived_ns;     /* at that member, by the cluster's clock; 0: it is brought */
     bool is_data, is_known; /* known: the log has it, and its bytes were not copied */
     size_t n;
     char bytes[];
@@ -384,6 +385,7 @@ struct input {
     int64_t data_at;       /* when the first data arrived after that; 0: none have */
     bool is_minority;      /* it misses more */
     int64_t gathers_until; /* the leader waits for older writes of the others */
+    int64_t yields_until;  /* and for those that joining members bring */
     int64_t full_at;       /* see struct peer_input */
     bool was_apart;        /* it has read or committed entries while it was unsure, and has joined no view since */
     int64_t holds_until;   /* see kap_delivery_brought_all(); 0: writes do not wait */
@@ -781,6 +783,7 @@ void input_tick(struct kap_delivery *d);
 int64_t input_deadline(const struct kap_delivery *d);
 bool input_has_network(const struct kap_delivery *d); /* Members are missed, but clients have reached this one since. */
 bool input_awaits(const struct kap_delivery *d, const struct peer *p); /* that follower neither hangs nor lags */
+bool input_brings(const struct kap_delivery *d); /* points from another view, which the log lacks yet */
 void input_step(struct kap_delivery *d, enum kap_delivery_step step);
 void input_begin_leading(struct kap_delivery *d);
 void input_admit(struct kap_delivery *d,

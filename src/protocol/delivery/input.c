@@ -169,7 +169,7 @@ static void count_members(struct kap_delivery *d)
         const bool is_heard = p->contact.process && d->now - p->contact.heard_at < KAP_SILENCE_NS;
         const bool is_with_us = is_heard && view_has(d, p->contact.process) && !may_have_left(d, p);
         const bool has_no_view = liveness(d, p) == KAP_DOWN || p->contact.status.leaves ||
-                                 (is_heard && p->contact.status.role == OUTSIDE);
+                                 (is_heard && p->contact.status.is_known && p->contact.status.role == OUTSIDE);
         if (is_with_us || has_no_view)
             p->input.found_at = d->now;
         with_us += is_with_us;
@@ -177,8 +177,10 @@ static void count_members(struct kap_delivery *d)
                   !has_no_view;
     }
     const bool is_unsure = missed >= with_us && has_rule(d, KAP_DELIVERY_LATE_DATA);
-    if (d->input.unsure_at && !is_unsure && (!d->input.data_at || d->now - d->input.data_at < REACHED_NS))
+    if (d->input.unsure_at && !is_unsure && (!d->input.data_at || d->now - d->input.data_at < REACHED_NS)) {
         d->input.gathers_until = d->now + GATHER_NS;
+        d->input.yields_until = d->now + BRING_NS;
+    }
     d->input.unsure_at = !is_unsure ? 0 : d->input.unsure_at ? d->input.unsure_at : d->now;
     if (!is_unsure || d->now - d->ticked_at > KAP_SILENCE_NS) /* After a suspension earlier data show nothing. */
         d->input.data_at = 0;
@@ -229,7 +231,7 @@ bool input_has_network(const struct kap_delivery *d)
  * member had led then, it would have appended the write at once. */
 static bool has_early_data(const struct kap_delivery *d)
 {
-    for (const struct kap_delivery_write *w = d->input.unlogged; w && w->arrived_at < d->input.unsure_at; w = w->next)
+    for (const struct kap_delivery_write *w = d->input.unlogged; w && w->is_early; w = w->next)
         if (counts_as_data(d, w))
             return true;
     return false;
@@ -321,13 +323,22 @@ static void append_received(struct kap_delivery *d, struct peer *from)
     drop_received(from);
 }
 
+/* The writes that this member has held may be a backlog in no order. A member that was apart has had these points in order. */
+static bool yields_to_brought(const struct kap_delivery *d)
+{
+    for (size_t i = 0; i < d->npeers && d->now < d->input.yields_until; i++)
+        if (d->peers[i].contact.status.brings)
+            return true;
+    return false;
+}
+
 /* The oldest write comes first: a member that was cut off lacks the points before its own. */
 static void append_all(struct kap_delivery *d)
 {
     for (bool is_slewed = false; may_append(d); is_slewed = true) {
         const struct kap_delivery_write *own = d->input.unlogged;
         struct peer *other = first_to_write(d);
-        if (!own && !other)
+        if ((!own && !other) || ((!other || other->input.first->arrived_ns) && yields_to_brought(d)))
             return;
         if (!is_slewed)
             slew_clock(d);
@@ -388,7 +399,7 @@ static void send_writes(struct kap_delivery *d, struct peer *leader)
         kap_buf_reset(&d->blob);
         put_number(&d->blob, d->view.number);
         put_word(&d->blob, w->digest);
-        put_word(&d->blob, (uint64_t)(w->arrived_at + d->input.ahead_ns));
+        put_word(&d->blob, w->is_brought ? 0 : (uint64_t)(w->arrived_at + d->input.ahead_ns));
         put_number(&d->blob, counts_as_data(d, w));
         kap_buf_add(&d->blob, w->bytes);
         link_part(leader, PART_WRITE, kap_buf_str(&d->blob));
@@ -461,6 +472,13 @@ static void add_brought(struct kap_delivery *d, struct kap_delivery_write *w)
         d->input.unlogged = d->input.unsent = w;
 }
 
+bool input_brings(const struct kap_delivery *d)
+{
+    if (d->view.role == OUTSIDE)
+        return d->input.was_apart;
+    return d->now < d->input.holds_until || (d->input.unlogged && d->input.unlogged->is_brought);
+}
+
 void kap_delivery_brought_all(struct kap_delivery *d)
 {
     delivery_input(d);
@@ -478,6 +496,7 @@ void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w)
     else
         add_last(d, w);
     count_members(d);
+    w->is_early = !d->input.unsure_at;
     if (counts_as_data(d, w))
         note_data(d);
     if (view_leader(d)) /* A write that the log has already is not sent, but needs to hear of its commit. */

@@ -19,6 +19,7 @@ struct kap_delivery_write { /* belongs to the driver, which keeps it until it is
 
     struct kap_delivery_write *next; /* This and the rest belong to the protocol. */
     int64_t arrived_at;
+    bool is_early;  /* This member had no sign then that it was cut off. */
     uint64_t index; /* the log has it up to this entry; 0: it does not */
 };
 

@@ -6,6 +6,7 @@ enum {
     INCOMPLETE = 4,
     AWAITS = 8,
     IS_FULL = 16,
+    BRINGS = 32,
     /* sent and not acknowledged; more would make the other side work for longer than milliseconds */
     WINDOW_BYTES = 512 << 10
 };
@@ -106,7 +107,7 @@ static void put_head(const struct kap_delivery *d, const struct peer *p, uint64_
     put_number(b, p->link.in_number);
     put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_may_go(d) ? LEAVES : 0) |
                       (d->log.incomplete ? INCOMPLETE : 0) | (d->input.first ? AWAITS : 0) |
-                      (d->input.full_at ? IS_FULL : 0));
+                      (d->input.full_at ? IS_FULL : 0) | (input_brings(d) ? BRINGS : 0));
     put_number(b, d->view.role);
     put_number(b, d->view.number);
     put_word(b, d->view.leader);
@@ -284,6 +285,7 @@ static bool get_head(struct reader *r, struct head *h)
     h->status.latest_ns = get_signed(r);
     h->status.awaits = h->flags & AWAITS;
     h->status.is_full = h->flags & IS_FULL;
+    h->status.brings = h->flags & BRINGS;
     h->status.size = (size_t)get_number(r);
     h->status.leaves = h->flags & LEAVES;
     h->status.incomplete = h->flags & INCOMPLETE;
