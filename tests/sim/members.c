@@ -9,7 +9,9 @@ enum { KIND = 9 };
 #define TIMEOUT_NS (30 * KAP_S)  /* of an attempt without an answer */
 #define AGAIN_NS (50 * KAP_MS)   /* the system's repetition on a path that is cut */
 #define RESEND_NS (200 * KAP_MS) /* the system's repetition on a connection; the interval doubles each time */
-#define SILENCE_NS (6 * KAP_S)   /* after which a connection is closed */
+/* A follower may take over until it hears the next heartbeat after a partition, and the two views merge 0.9 s later. */
+#define MERGE_NS (2 * KAP_S)
+#define SILENCE_NS (6 * KAP_S) /* after which a connection is closed */
 
 enum { UNSENT = 1 << 30 };     /* in states: a silence held the event back */
 #define LOOK_NS (250 * KAP_MS) /* for silences that have ended */
@@ -909,7 +911,7 @@ void members_lose(struct members *m, int percent)
     /* TCP then pauses for longer than the takeover time now and then, which is a partition. */
     if (percent)
         m->parted_at = m->sim->now_ns;
-    m->whole_at = percent ? INT64_MAX - KAP_S : m->sim->now_ns;
+    m->whole_at = percent ? INT64_MAX - MERGE_NS : m->sim->now_ns;
     for (int i = 0; i < MEMBERS_MAX * MEMBERS_MAX; i++)
         m->lost_percent[i / MEMBERS_MAX][i % MEMBERS_MAX] = percent;
 }
@@ -1083,7 +1085,8 @@ int members_leader(const struct members *m)
 static int allowed(const struct members *m, const struct event *e, int handler)
 {
     const int64_t first = e->first[handler].at;
-    const bool parted = m->parted_at && m->parted_at - 200 * KAP_MS < first && (m->left || first < m->whole_at + KAP_S);
+    const bool parted = m->parted_at && m->parted_at - 200 * KAP_MS < first &&
+                        (m->left || first < m->whole_at + MERGE_NS);
     bool struck = false;
     for (size_t i = 0; i < m->nstrikes && !struck; i++) {
         const int64_t before_ns = m->strikes[i].member == e->first[handler].member ? KAP_S : 100 * KAP_MS;
