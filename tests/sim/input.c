@@ -249,6 +249,21 @@ static void a_restarted_member_joins_the_leader(void **state)
     }
 }
 
+/* Only the leader gets these writes of a subscription, so a kill would lose those that it held. */
+static void the_start_of_the_other_member_holds_no_write(void **state)
+{
+    struct members *m = cluster_of(1, 2, MEMBERS_SUBSCRIPTION);
+    members_feed(m, SOURCES, 200 * KAP_MS, KAP_HOUR);
+    const int other = !members_leader(m);
+    members_kill(m, other);
+    members_run(m, 5 * KAP_S);
+    members_start(m, other);
+    const size_t logged = members_logged(m, !other);
+    members_run(m, 80 * KAP_MS);
+    assert_in_range(members_logged(m, !other) - logged, 4, 12);
+    judge(m, "the start of the other member", 0);
+}
+
 /* Each write comes after a pause. The members that are left accept it at once. */
 static void rare_writes_while_one_is_down(void **state)
 {
@@ -803,6 +818,7 @@ int main(int argc, char **argv)
         TEST(one_returns_while_another_starts),
         TEST(a_partition_ends_while_one_starts),
         TEST(a_restarted_member_joins_the_leader),
+        TEST(the_start_of_the_other_member_holds_no_write),
         TEST(rare_writes_while_one_is_down),
         TEST(one_is_slow),
         TEST(ten_minutes),

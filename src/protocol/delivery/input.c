@@ -168,8 +168,9 @@ static void count_members(struct kap_delivery *d)
         struct peer *p = &d->peers[i];
         const bool is_heard = p->contact.process && d->now - p->contact.heard_at < KAP_SILENCE_NS;
         const bool is_with_us = is_heard && view_has(d, p->contact.process) && !may_have_left(d, p);
-        const bool has_no_view = liveness(d, p) == KAP_DOWN || p->contact.status.leaves ||
-                                 (is_heard && p->contact.status.is_known && p->contact.status.role == OUTSIDE);
+        /* A process that has not stated its role yet has just started, unless it was missed: then it may lead another view. */
+        const bool is_outside = p->contact.status.is_known ? p->contact.status.role == OUTSIDE : !d->input.unsure_at;
+        const bool has_no_view = liveness(d, p) == KAP_DOWN || p->contact.status.leaves || (is_heard && is_outside);
         if (is_with_us || has_no_view)
             p->input.found_at = d->now;
         with_us += is_with_us;
