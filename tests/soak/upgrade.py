@@ -145,6 +145,11 @@ class Upgrade(unittest.TestCase):
         members[0].post('/tasks', {'id': 'sum', 'script': SUM, 'status': 'enabled'})
         for member in members:
             self.wait_defined(member, 'sum')
+        self.send(5)
+        members[-1].stop()  # It gets these points with the states of its tasks, so its journal lacks them.
+        self.send(5)
+        self.wait_defined(members[-1].start(), 'sum')
+        self.wait_healthy(members[-1])
         threads = [threading.Thread(target=gather, daemon=True), *(threading.Thread(target=write, args=(m,), daemon=True) for m in members)]
         for thread in threads:
             thread.start()
