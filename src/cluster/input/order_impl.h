@@ -130,6 +130,11 @@ struct kap_order {
     _Atomic uint64_t sent, received, repeated, refused, joins, gaps, fetched;
     struct order_selection selection;
 
+    struct {                       /* of the known points on the disk; order_store_known() alone uses it */
+        uint64_t left_out, covers; /* by the input log: at the latest call, and at the latest copy */
+        int64_t again_ns;
+    } copy;
+
     /* The loop's own. */
     uint64_t views;
     bool has_all_responses;   /* The input log records a position from which it has all responses. */

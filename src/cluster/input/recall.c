@@ -1,5 +1,5 @@
 /* The known points after a start. They are read from the input log. That log lacks the points of the times in which this member was
- * away, so it also stores a copy of the known points after each merge. */
+ * away, and those that it has left out. So the member stores a copy of the known points after such a time. */
 #include "cluster/input/order_impl.h"
 
 #include "base/log.h"
@@ -8,7 +8,8 @@
 #include "tasks/checkpoint.h"
 
 #define COPY KAP_STR("known-points")
-enum { COPY_FORMAT = 1 }; /* of kap_known_write() */
+#define AGAIN_NS (5 * KAP_S) /* between two copies for points that were left out */
+enum { COPY_FORMAT = 1 };    /* of kap_known_write() */
 
 void order_read_log(struct kap_order *o, int64_t after_ns, int64_t until_ns,
                     bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx)
@@ -28,24 +29,42 @@ void order_recall_into(struct kap_order *o, struct kap_known *known, int64_t aft
     order_read_log(o, after_ns, until_ns, recall, known);
 }
 
-void order_store_known(void *order)
+static bool store_copy(struct kap_order *o)
 {
-    struct kap_order *o = order;
-    if (!o->has_merged || !o->opts.log)
-        return;
     KAP_AUTO_BUF struct kap_buf copy = { 0 };
     kap_lock(&o->known_lock);
     const int64_t position_ns = o->applied_ns;
-    if (o->known && order_is_in_step(o) && atomic_exchange(&o->has_merged, false))
+    if (o->known && order_is_in_step(o)) {
+        o->has_merged = false;
         kap_known_write(o->known, &copy);
+    }
     kap_unlock(&o->known_lock);
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
     const char *dir = o->opts.data_dir;
-    if (copy.n &&
-        (kap_checkpoint_write(dir, COPY, COPY_FORMAT, kap_buf_str(&copy), position_ns, &temporary, &err) != KAP_OK ||
-         kap_checkpoint_commit(dir, COPY, temporary, &err) != KAP_OK))
-        kap_log(KAP_LOG_WARN, "cluster", "cannot store the hashes of recent points", kap_kv_s("err", err.msg));
+    if (copy.n == 0)
+        return false;
+    if (kap_checkpoint_write(dir, COPY, COPY_FORMAT, kap_buf_str(&copy), position_ns, &temporary, &err) == KAP_OK &&
+        kap_checkpoint_commit(dir, COPY, temporary, &err) == KAP_OK)
+        return true;
+    kap_log_often(KAP_LOG_WARN, "cluster", "cannot store the hashes of recent points", kap_kv_s("err", err.msg));
+    return false;
+}
+
+/* While the log leaves out points, the disk is full or too slow, so the copy waits until that has ended. */
+void order_store_known(void *order)
+{
+    struct kap_order *o = order;
+    if (!o->opts.log || !o->has_members)
+        return;
+    const uint64_t left_out = kap_input_log_stats(o->opts.log).left_out;
+    const int64_t now_ns = kap_clock_mono(o->opts.clock);
+    const bool is_due = left_out != o->copy.covers && left_out == o->copy.left_out && now_ns >= o->copy.again_ns;
+    o->copy.left_out = left_out;
+    if (is_due)
+        o->copy.again_ns = now_ns + AGAIN_NS;
+    if ((is_due || o->has_merged) && store_copy(o))
+        o->copy.covers = left_out;
 }
 
 /* NULL: there is no copy from after that position. */

@@ -45,7 +45,7 @@ struct kap_handover_feed {
     int64_t (*learn)(void *ctx);
     /* As kap_input_log_read_before(), from a member that has all measurements. NULL: this member's own log is the best there is. */
     struct kap_recovery *(*recover)(void *ctx, struct kap_str selection, int64_t span_ns, int64_t until_ns);
-    void (*store_known)(void *ctx); /* the known points, if a merge has changed them; waits for the disk */
+    void (*store_known)(void *ctx); /* the known points, if the input log lacks some; waits for the disk */
 };
 
 struct kap_handover_options {
