@@ -23,6 +23,7 @@ class Facts(NamedTuple):
     watch: Watch
     members: list[Member]
     splits: list[tuple[float, float]]       # when members were parted
+    returns: list[float]                    # when a member came back that had failed in a partition
     outages: list[tuple[float, float]]      # when none was well
     late: float                             # how long the rig itself had to wait for a processor
     bytes_per_id: int
@@ -33,6 +34,7 @@ class Count:
 
     def __init__(self, facts: Facts) -> None:
         self.endpoint, self.feed, self.splits, self.outages = facts.endpoint, facts.feed, facts.splits, facts.outages
+        self.merges = [end for _, end in facts.splits] + facts.returns
         newest = self.feed.newest
         self.members = {member.address: member for member in facts.members}
         self.arrivals: defaultdict[tuple, list[Arrival]] = defaultdict(list)
@@ -67,7 +69,7 @@ class Count:
                      for a in arrivals[:2])
         parted = any(begin - 0.2 < first.time < end + 1 for begin, end in self.splits)
         after = self.feed.offered.get(Point(first.id, first.seq + 1), math.inf)
-        renewed = any(first.time < end + REDIAL and end < arrivals[-1].time and after > max(end, first.time) - 1 for _, end in self.splits)
+        renewed = any(first.time < end + REDIAL and end < arrivals[-1].time and after > max(end, first.time) - 1 for end in self.merges)
         return 1 + struck + parted + renewed
 
     def died_young(self, event: tuple[str, str, int]) -> bool:
