@@ -11,6 +11,12 @@ add_project_arguments(cc.get_supported_arguments([
 ]), language: 'c')
 add_project_arguments('-D_GNU_SOURCE', language: 'c')
 
+# Intel's processors from Skylake to Cascade Lake do not cache decoded jumps that cross or end at a boundary of 32 bytes
+# (the JCC erratum). Link-time optimisation keeps the option only if all objects have it.
+if get_option('optimization') in ['2', '3']
+    add_project_arguments(cc.get_supported_arguments('-Wa,-mbranches-within-32B-boundaries'), language: ['c', 'cpp'])
+endif
+
 # libbacktrace comes with GCC, in a folder of headers that Clang does not search.
 if cc.get_id() == 'clang'
     add_project_arguments('-idirafter', run_command('gcc', '-print-file-name=include', check: true).stdout().strip(), language: 'c')
