@@ -101,13 +101,23 @@ static int64_t divide_by_zero(struct kap_run *r)
     return 0;
 }
 
+/* Many processors divide numbers of 32 bits three times as fast as those of 64 bits. */
+static inline bool are_small(int64_t x, int64_t y)
+{
+    return ((uint64_t)x | (uint64_t)y) <= UINT32_MAX;
+}
+
 /* The divisor is not 0. */
 static inline int64_t quotient(int64_t x, int64_t y)
 {
+    if (are_small(x, y))
+        return (uint32_t)x / (uint32_t)y;
     return y == -1 ? (int64_t)(0 - (uint64_t)x) : x / y;
 }
 static inline int64_t remainder_of(int64_t x, int64_t y)
 {
+    if (are_small(x, y))
+        return (uint32_t)x % (uint32_t)y;
     return y == -1 ? 0 : x % y;
 }
 

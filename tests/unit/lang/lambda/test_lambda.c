@@ -246,6 +246,11 @@ TEST(test_edges_of_integers)
     ready(&f);
     assert_true(eval(&f, "\"min\" / \"m\"").i == INT64_MIN);
     assert_int_equal(eval(&f, "\"min\" % \"m\"").i, 0);
+    assert_true(eval(&f, "4294967295 / 1").i == UINT32_MAX);
+    assert_int_equal(eval(&f, "4294967295 % 2147483648").i, INT32_MAX);
+    assert_int_equal(eval(&f, "4294967296 / 4").i, 1 << 30);
+    assert_int_equal(eval(&f, "7 % 4294967298").i, 7);
+    assert_true(eval(&f, "-7 / 2").i == -3 && eval(&f, "-7 % 2").i == -1 && eval(&f, "7 / -2").i == -3);
     assert_true(eval(&f, "-\"min\"").i == INT64_MIN);
     assert_true(eval(&f, "\"min\" - 1").i == INT64_MAX);
     assert_true(eval(&f, "int(1.0 / 0.0)").i == INT64_MIN);
