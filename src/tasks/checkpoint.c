@@ -202,9 +202,11 @@ enum kap_status kap_checkpoint_commit(const char *dir, struct kap_str task, cons
                                       struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
-    if (rename(temporary, path) != 0)
-        return fail_errno(err, "replace", path);
-    return kap_folder_sync(dir, err);
+    if (rename(temporary, path) == 0)
+        return kap_folder_sync(dir, err);
+    const enum kap_status st = fail_errno(err, "replace", path);
+    kap_checkpoint_abandon(temporary);
+    return st;
 }
 
 void kap_checkpoint_abandon(const char *temporary)

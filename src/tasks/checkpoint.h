@@ -33,7 +33,7 @@ void kap_checkpoint_drop(struct kap_checkpoint_writer *w); /* NULL is fine */
 /* All of that for a state that is there whole. */
 enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint64_t graph, struct kap_str state,
                                      int64_t position_ns, char **temporary, struct kap_error *err);
-/* Shows it in place of the checkpoint there is (durably: the directory is synced too), or throws it away. */
+/* Replaces the checkpoint with the temporary file, and syncs the directory. A failure deletes the temporary file. */
 enum kap_status kap_checkpoint_commit(const char *dir, struct kap_str task, const char *temporary,
                                       struct kap_error *err);
 void kap_checkpoint_abandon(const char *temporary);
