@@ -48,7 +48,7 @@ const struct kap_registry *kap_tasks_registry(const struct kap_tasks *t)
     return t->opt.registry;
 }
 
-static void begin_no_more_work(struct kap_tasks *t)
+static void refuse_new_work(struct kap_tasks *t)
 {
     kap_tasks_unregister(t);
     t->ending = true;
@@ -57,7 +57,7 @@ static void begin_no_more_work(struct kap_tasks *t)
 
 void kap_tasks_end(struct kap_tasks *t)
 {
-    begin_no_more_work(t);
+    refuse_new_work(t);
     kap_tasks_catch_up(t);
 }
 
@@ -65,7 +65,7 @@ bool kap_tasks_free(struct kap_tasks *t)
 {
     if (t == NULL)
         return true;
-    begin_no_more_work(t);
+    refuse_new_work(t);
     kap_tasks_stop(t);
     if (t->opt.engine)
         kap_engine_on_failure(t->opt.engine, NULL, NULL);

@@ -123,7 +123,7 @@ static void use_theirs(struct kap_order *o)
     if (m->nformer == ORDER_MERGES)
         order_drop_former(m);
     /* The journal of an older release lacks points that its tasks have had, so these would seem unknown and count twice. */
-    const int64_t apart_ns = KAP_MAX(m->apart_ns, o->outlived_ns);
+    const int64_t apart_ns = KAP_MAX(m->apart_ns, o->paused_at_ns);
     order_read_log(o, KAP_MAX(apart_ns, kap_known_since(m->theirs)), INT64_MAX, propose_unknown, o);
     order_sent_all_again(o);
     kap_lock(&o->known_lock);

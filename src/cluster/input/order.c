@@ -129,7 +129,7 @@ static void await_older(struct kap_order *o, bool some_run)
     if (atomic_exchange(&o->awaits_older, some_run) == some_run)
         return;
     if (some_run)
-        o->outlived_ns = kap_delivery_position(o->delivery);
+        o->paused_at_ns = kap_delivery_position(o->delivery);
     kap_log(KAP_LOG_WARN, "cluster",
             some_run ? "this member takes no input and sends no alerts while a member of an older release runs"
                      : "no member of an older release runs any more");

@@ -123,7 +123,7 @@ struct kap_order {
     _Atomic unsigned epoch;         /* counts how often this member has entered or left a view */
     _Atomic unsigned merged;        /* the epoch in which it has all input of its view */
     _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
-    _Atomic int64_t outlived_ns;    /* the position at which it has last begun to wait for an older release */
+    _Atomic int64_t paused_at_ns;   /* the position at which it has last begun to wait for an older release */
     _Atomic int64_t first_ns;       /* see kap_handover_feed.first_position */
     _Atomic int64_t joined_ns;      /* the position of the first entry after this member has last joined a view */
     _Atomic int64_t loaded_from_ns; /* see kap_handover_feed.loaded_responses */
