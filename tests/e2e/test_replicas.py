@@ -38,8 +38,8 @@ echo "$level" >>levels
 
 
 class Replicas(unittest.TestCase):
-    def begin(self, nodes='', source="stream|from().measurement('m')", config=CONFIG, changes='', earlier=''):
-        """The task is older than the cluster, and so are the points `earlier`."""
+    def begin(self, nodes='', source="stream|from().measurement('m')", config=CONFIG, changes='', before_join=lambda: None):
+        """The task is older than the cluster."""
         self.sink = Sink()
         self.addCleanup(self.sink.close)
         self.cluster = self.enterContext(Cluster(BUILD, ('a', 'b'), config))
@@ -47,9 +47,7 @@ class Replicas(unittest.TestCase):
         script = (f"{source}.groupBy('host'){nodes}|alert().id('{{{{ index .Tags \"host\" }}}}')"
                   f".crit(lambda: \"v\" > 0).stateChangesOnly({changes}).post('{self.sink.url}')")
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
-        if earlier:
-            self.members[0].write(earlier, precision='s')
-            time.sleep(2.5)  # A new member gets the points of the last two seconds.
+        before_join()
         self.cluster.join()
         self.await_tasks()
 
@@ -293,10 +291,31 @@ class Replicas(unittest.TestCase):
         self.assertEqual([(event['time'][-3:-1], event['duration'] // 10**9) for event in events], [('30', 10), ('40', 20)])
 
     def test_a_point_that_a_member_has_never_had_counts_once_when_it_leads_after_a_restart_of_all(self):
+        self.check_known_points(is_refused=False)
+
+    def test_a_stop_stores_the_known_points_that_the_disk_has_refused(self):
+        self.check_known_points(is_refused=True)
+
+    def check_known_points(self, is_refused):
         lines = '\n'.join(f'm,host=h v=0 {START + n * n}' for n in range(10))
-        self.begin("|stateCount(lambda: TRUE).as('n')|httpOut('out')", earlier=lines)
+
+        def copy():
+            return self.members[1].folder / 'data/known-points.checkpoint'
+
+        def before_join():
+            self.members[0].write(lines, precision='s')
+            if is_refused:
+                copy().mkdir()
+            time.sleep(2.5)  # A new member gets the points of the last two seconds.
+
+        self.begin("|stateCount(lambda: TRUE).as('n')|httpOut('out')", before_join=before_join)
         first, second = self.members
-        wait_for('it has stored the known points', (second.folder / 'data/known-points.checkpoint').exists)
+        if is_refused:
+            wait_for('it warns', lambda: 'cannot store the hashes of recent points' in second.log.read_text())
+            self.assertEqual(list(copy().parent.glob('known-points.*')), [copy()])
+            copy().rmdir()
+        else:
+            wait_for('it has stored the known points', copy().exists)
         first.stop()
         second.write(f'm,host=h v=0 {START + 100}', precision='s')
         second.stop()

@@ -241,6 +241,7 @@ void *order_apply_all(void *order)
         process(o, item);
     kap_known_free(KAP_STEAL(o->merge.theirs));
     order_drop_former(&o->merge);
+    order_store_known_at_stop(o);
     forget_points(o);
     return NULL;
 }

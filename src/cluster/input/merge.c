@@ -146,7 +146,6 @@ void order_continue_merge(struct kap_order *o)
     if (m->nformer == 0 || m->theirs || m->unanswered > 0)
         return;
     order_drop_former(m);
-    o->has_merged = true;
     order_end_merge(o);
 }
 

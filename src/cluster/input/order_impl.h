@@ -119,7 +119,6 @@ struct kap_order {
     _Atomic bool refuses;           /* forwarded databases, as this member is being removed */
     _Atomic bool awaits_older;      /* a member of an older release runs */
     _Atomic bool wants_tick;        /* a tick is on its way */
-    _Atomic bool has_merged;        /* since it has last stored its known points */
     _Atomic unsigned epoch;         /* counts how often this member has entered or left a view */
     _Atomic unsigned merged;        /* the epoch in which it has all input of its view */
     _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
@@ -130,9 +129,9 @@ struct kap_order {
     _Atomic uint64_t sent, received, repeated, refused, joins, gaps, fetched;
     struct order_selection selection;
 
-    struct {                       /* of the known points on the disk; order_store_known() alone uses it */
-        uint64_t left_out, covers; /* by the input log: at the latest call, and at the latest copy */
-        int64_t again_ns;
+    struct {             /* of the known points on the disk; see recall.c */
+        int64_t gap_ns;  /* the end of the input log's latest gap before it was stored */
+        int64_t next_ns; /* the earliest time for the next one */
     } copy;
 
     /* The loop's own. */
@@ -201,6 +200,7 @@ bool order_pause(struct kap_order *o, int64_t ns); /* false: the thread is to en
 void order_store_known(void *order);
 void order_read_log(struct kap_order *o, int64_t after_ns, int64_t until_ns,
                     bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx);
+void order_store_known_at_stop(struct kap_order *o); /* The calls of order_store_known() have ended. */
 void order_recall_into(struct kap_order *o, struct kap_known *known, int64_t after_ns, int64_t until_ns);
 void order_recall_points(struct kap_order *o, int64_t position_ns);
 

@@ -1,5 +1,5 @@
 /* The known points after a start. They are read from the input log. That log lacks the points of the times in which this member was
- * away, and those that it has left out. So the member stores a copy of the known points after such a time. */
+ * away, and those that it has left out. So the member stores a copy of the known points after each such gap. */
 #include "cluster/input/order_impl.h"
 
 #include "base/log.h"
@@ -8,8 +8,11 @@
 #include "tasks/checkpoint.h"
 
 #define COPY KAP_STR("known-points")
-#define AGAIN_NS (5 * KAP_S) /* between two copies for points that were left out */
-enum { COPY_FORMAT = 1 };    /* of kap_known_write() */
+#define RETRY_NS (5 * KAP_S)
+enum { COPY_FORMAT = 1 }; /* of kap_known_write() */
+enum {
+    PAUSE_FACTOR = 20
+}; /* One gap may follow another, so a pause of this many times its duration follows each copy. */
 
 void order_read_log(struct kap_order *o, int64_t after_ns, int64_t until_ns,
                     bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx)
@@ -29,42 +32,52 @@ void order_recall_into(struct kap_order *o, struct kap_known *known, int64_t aft
     order_read_log(o, after_ns, until_ns, recall, known);
 }
 
-static bool store_copy(struct kap_order *o)
+/* True: the copy and the input log have all known points up to that gap. */
+static bool store_copy(struct kap_order *o, int64_t gap_ns, bool has_stopped)
 {
     KAP_AUTO_BUF struct kap_buf copy = { 0 };
     kap_lock(&o->known_lock);
     const int64_t position_ns = o->applied_ns;
-    if (o->known && order_is_in_step(o)) {
-        o->has_merged = false;
+    const bool is_readable = o->known && (has_stopped || order_is_in_step(o));
+    if (is_readable && gap_ns > kap_known_since(o->known))
         kap_known_write(o->known, &copy);
-    }
     kap_unlock(&o->known_lock);
+    if (copy.n == 0)
+        return is_readable;
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
     const char *dir = o->opts.data_dir;
-    if (copy.n == 0)
-        return false;
-    if (kap_checkpoint_write(dir, COPY, COPY_FORMAT, kap_buf_str(&copy), position_ns, &temporary, &err) == KAP_OK &&
-        kap_checkpoint_commit(dir, COPY, temporary, &err) == KAP_OK)
-        return true;
-    kap_log_often(KAP_LOG_WARN, "cluster", "cannot store the hashes of recent points", kap_kv_s("err", err.msg));
-    return false;
+    const int64_t began_ns = kap_clock_mono(o->opts.clock);
+    const bool is_stored = kap_checkpoint_write(dir, COPY, COPY_FORMAT, kap_buf_str(&copy), position_ns, &temporary,
+                                                &err) == KAP_OK &&
+                           kap_checkpoint_commit(dir, COPY, temporary, &err) == KAP_OK;
+    const int64_t now_ns = kap_clock_mono(o->opts.clock);
+    o->copy.next_ns = now_ns + (is_stored ? PAUSE_FACTOR * (now_ns - began_ns) : RETRY_NS);
+    if (!is_stored)
+        kap_log_often(KAP_LOG_WARN, "cluster", "cannot store the hashes of recent points", kap_kv_s("err", err.msg));
+    return is_stored;
 }
 
-/* While the log leaves out points, the disk is full or too slow, so the copy waits until that has ended. */
+/* While a gap lasts, the disk may be full or too slow, so the copy waits for the end of the gap or for the stop.
+ * A member that selects needs no copy, as its known points lack what its log lacks. */
+static void store_known(struct kap_order *o, bool has_stopped)
+{
+    if (!o->opts.log || !o->has_members || !order_knows_all(o))
+        return;
+    const int64_t gap_ns = kap_input_log_stats(o->opts.log).complete_after_ns;
+    const bool waits = gap_ns == INT64_MAX || !order_is_in_step(o) || kap_clock_mono(o->opts.clock) < o->copy.next_ns;
+    if (gap_ns != o->copy.gap_ns && (has_stopped || !waits) && store_copy(o, gap_ns, has_stopped))
+        o->copy.gap_ns = gap_ns;
+}
+
 void order_store_known(void *order)
 {
-    struct kap_order *o = order;
-    if (!o->opts.log || !o->has_members)
-        return;
-    const uint64_t left_out = kap_input_log_stats(o->opts.log).left_out;
-    const int64_t now_ns = kap_clock_mono(o->opts.clock);
-    const bool is_due = left_out != o->copy.covers && left_out == o->copy.left_out && now_ns >= o->copy.again_ns;
-    o->copy.left_out = left_out;
-    if (is_due)
-        o->copy.again_ns = now_ns + AGAIN_NS;
-    if ((is_due || o->has_merged) && store_copy(o))
-        o->copy.covers = left_out;
+    store_known(order, false);
+}
+
+void order_store_known_at_stop(struct kap_order *o)
+{
+    store_known(o, true);
 }
 
 /* NULL: there is no copy from after that position. */
