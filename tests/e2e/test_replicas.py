@@ -306,6 +306,8 @@ class Replicas(unittest.TestCase):
             self.members[0].write(lines, precision='s')
             if is_refused:
                 copy().mkdir()
+            else:
+                copy().write_bytes(b'damaged')
             time.sleep(2.5)  # A new member gets the points of the last two seconds.
 
         self.begin("|stateCount(lambda: TRUE).as('n')|httpOut('out')", before_join=before_join)
@@ -315,7 +317,8 @@ class Replicas(unittest.TestCase):
             self.assertEqual(list(copy().parent.glob('known-points.*')), [copy()])
             copy().rmdir()
         else:
-            wait_for('it has stored the known points', copy().exists)
+            wait_for('it has stored the known points', lambda: copy().read_bytes() != b'damaged')
+            self.assertIn('cannot read the hashes of recent points', second.log.read_text())
         first.stop()
         second.write(f'm,host=h v=0 {START + 100}', precision='s')
         second.stop()
