@@ -84,6 +84,7 @@ class Stage:
         self.outages: list[tuple[float, float]] = []  # when none was well
         self.ended_apart: set[str] = set()  # members that were stopped, killed or frozen while members were parted
         self.returns: list[float] = []  # when such a member was started or thawed
+        self.suspensions: list[tuple[str, float]] = []  # when a member was frozen or cut off from everything
         self.away_since: dict[str, float] = {}
         self.absences: list[tuple[str, float, float]] = []  # when a member was down or frozen
         self.split_at = self.out_at = 0.0
@@ -98,6 +99,8 @@ class Stage:
         if what in ('start', 'thaw') and args[0].name in self.ended_apart:
             self.ended_apart.remove(args[0].name)
             self.returns.append(struck)
+        if what in ('freeze', 'dark'):
+            self.suspensions.append((args[0].name, struck))
         if what in ('stop', 'kill', 'freeze'):
             self.away_since[args[0].name] = struck
         if what in ('start', 'thaw'):

@@ -208,6 +208,7 @@ class Both(Stage):
                 'strikes': {member.name: since(member.strikes) for member in self.everyone}, 'acted': since(self.acted),
                 'splits': [since(split) for split in self.times_apart()], 'outages': [since(outage) for outage in self.outages],
                 'gaps': [(name, *since(times)) for name, *times in self.gaps()],
+                'suspensions': [(name, *since([at])) for name, at in self.suspensions],
                 'returns': since(self.returns), 'stalls': [since(stall) for stall in self.stalls],
                 'ranks': {rank: member.name for rank, member in self.rank.items()}, 'late': self.late}
 
