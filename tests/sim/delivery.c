@@ -172,6 +172,22 @@ static void sides_end_differently(struct members *m)
     members_deafen(m, leader, false);
 }
 
+/* The larger side gets the newest points only after the partition, when the smaller one has delivered their events. */
+static void smaller_side_is_ahead(struct members *m)
+{
+    const int leader = members_leader(m);
+    members_run(m, 20 * KAP_S);
+    members_partition(m, 1U << leader);
+    members_run(m, 13 * KAP_S);
+    members_deafen(m, (leader + 1) % 3, true);
+    members_deafen(m, (leader + 2) % 3, true);
+    members_run(m, 3 * KAP_S);
+    members_partition(m, 0);
+    members_run(m, 5 * KAP_S);
+    members_deafen(m, (leader + 1) % 3, false);
+    members_deafen(m, (leader + 2) % 3, false);
+}
+
 /* Two members do not reach each other; the third one reaches both. */
 static void broken_connection(struct members *m)
 {
@@ -634,6 +650,10 @@ static const struct scenario scenarios[] = {
     { "cut off for 3 s, and late data", short_cuts, 6 * KAP_S, RULE(LATE_DATA), { .feed = MEMBERS_SUBSCRIPTION } },
     { "partition for 15 s", partition, 8 * KAP_S, RULE(ONE_VIEW) },
     { "a partition whose sides end differently", sides_end_differently, 8 * KAP_S, RULE(NEWEST_AGAIN) },
+    { "the smaller side is ahead, with equal times", smaller_side_is_ahead, 8 * KAP_S,
+      .options = { .unit_ns = 30 * KAP_S } },
+    { "the smaller side is ahead, with late times", smaller_side_is_ahead, 8 * KAP_S,
+      .options = { .late_ns = 30 * KAP_S } },
     { "two members do not reach each other", broken_connection, 2 * KAP_S, RULE(RELAY) },
     { "the endpoint is down", endpoint_down, 2 * KAP_S },
     { "only one member reaches the endpoint", leader_without_endpoint, 3 * KAP_S, RULE(OTHER_ROUTE) },

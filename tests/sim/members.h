@@ -40,6 +40,7 @@ struct members_options {
     /* as with a batch task, the events of each member are dated this much later than those of the previous one */
     int64_t phase_ns;
     int64_t late_ns;     /* half of the sources date their data up to this time ago, in no order */
+    int64_t unit_ns;     /* data times are rounded down to this precision, so that many are equal */
     int64_t ahead_ns;    /* data are dated by the wall clock, and one event of each source this much ahead */
     bool slow_states;    /* it takes seconds to get the state of another replica */
     bool leaves_at_once; /* an attempt that has begun is completed, whatever happens meanwhile */

@@ -195,12 +195,12 @@ static void make_point(void *ctx)
     const int64_t late_ns = m->options.late_ns && s->source % 2
                                 ? (int64_t)kap_random_below(&m->random, (uint64_t)m->options.late_ns)
                                 : 0;
+    const int64_t now_ns = m->sim->now_ns - (m->options.unit_ns ? m->sim->now_ns % m->options.unit_ns : 0);
     /* Hosts that share an ID have different clocks. */
     m->points[m->npoints++] = (struct point){ .source = s->source,
                                               .number = s->number,
-                                              .time_ns = epoch_ns + m->sim->now_ns +
-                                                         (is_ahead ? m->options.ahead_ns : 0) - late_ns -
-                                                         (m->options.shares_id ? s->source * 3 * KAP_S : 0),
+                                              .time_ns = epoch_ns + now_ns + (is_ahead ? m->options.ahead_ns : 0) -
+                                                         late_ns - (m->options.shares_id ? s->source * 3 * KAP_S : 0),
                                               .made_at = m->sim->now_ns,
                                               .level = is_bad ? 3 : 0 };
     s->number++;

@@ -159,8 +159,10 @@ void kap_delivery_notify(struct kap_delivery *d, const struct kap_delivery_event
 
 void kap_delivery_state_changed(struct kap_delivery *d, struct kap_str topic, struct kap_str id, int64_t time_ns)
 {
-    if (enter_as_leader(d, NULL))
-        lead_log_state(d, chain_of(d, topic, id), time_ns);
+    if (!enter_as_leader(d, NULL))
+        return;
+    struct chain *c = chain_of(d, topic, id);
+    lead_log_state(d, c, chain_latest_at(c, time_ns));
 }
 
 /* A leader that hands over leaves the states to its successor. */
@@ -520,6 +522,7 @@ void kap_delivery_load_state(struct kap_delivery *d, const struct kap_delivery_e
     d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
     c->index = d->log.nterms ? KAP_MIN(index, d->log.last + 1) : 0; /* earlier formats have no positions in a log */
     c->time_ns = latest->time_ns;
+    c->output = (struct output_id){ latest->time_ns, 1 };
 }
 
 void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_event *ev, struct kap_str meta,
@@ -561,7 +564,7 @@ void kap_delivery_loaded(struct kap_delivery *d)
         if (!is_later)
             continue;
         d->io.state_from_event(d->io.ctx, &e->ev);
-        chain_changed(d, c, KAP_MIN(e->index, d->log.last + 1), e->ev.time_ns);
+        chain_changed(d, c, KAP_MIN(e->index, d->log.last + 1), (struct latest){ e->ev.time_ns, e->report.at });
         if (e->ev.derived)
             continue;
         struct source *s = source_of(d, e->ev.source);

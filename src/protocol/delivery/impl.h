@@ -245,6 +245,7 @@ struct chain {             /* the events of one event ID; there may be hundreds 
     bool held_back : 1;        /* a silence held its latest event back, so no handler was sent it */
     uint64_t delivered : 48;   /* the log entry at which the latest delivery ended.. */
     uint32_t delivered_key;    /* ..and the event that it delivered */
+    struct output_id output;   /* see struct latest */
     uint32_t topic;            /* ID of a symbol */
     uint32_t id_n;
     char id[];
@@ -258,6 +259,23 @@ static inline struct kap_str chain_topic(const struct chain *c)
 static inline struct kap_str chain_id(const struct chain *c)
 {
     return kap_strn(c->id, c->id_n);
+}
+
+/* The event that has set the state of a chain. Data times may repeat or go back, so only output IDs show which of two is later. */
+struct latest {
+    int64_t time_ns;
+    struct output_id output;
+};
+
+static inline struct latest chain_latest(const struct chain *c)
+{
+    return (struct latest){ c->time_ns, c->output };
+}
+
+/* For a change without an output ID, such as a repetition or a command. */
+static inline struct latest chain_latest_at(const struct chain *c, int64_t time_ns)
+{
+    return time_ns == c->time_ns ? chain_latest(c) : (struct latest){ time_ns, { time_ns, 1 } };
 }
 
 struct pending {                  /* an accepted event that is not delivered to all its handlers */
@@ -655,6 +673,8 @@ void log_on_entry(struct kap_delivery *d, const struct peer *from, struct kap_st
 void log_on_hand_over(struct kap_delivery *d, struct reader *r);
 void log_trim(struct kap_delivery *d, uint64_t upto);
 size_t get_handlers(struct kap_delivery *d, struct reader *r, const char **ret); /* room for HANDLERS_MAX */
+void put_latest(struct kap_buf *b, struct latest latest);
+struct latest get_latest(struct reader *r);
 void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const struct report *report);
 void get_event(struct reader *r, struct kap_delivery_event *ev, struct report *report);
 void topic_forget(struct kap_delivery *d, struct kap_str topic, uint64_t index, bool is_ours);
@@ -682,7 +702,7 @@ struct chain *chain_find(const struct kap_delivery *d, struct kap_str topic, str
 struct chain *chain_of(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
 void chain_free(struct kap_delivery *d, struct chain *c);
 void chains_fit(struct kap_delivery *d); /* returns the memory of freed ones */
-void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int64_t time_ns);
+void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, struct latest latest);
 void chain_store(struct kap_delivery *d, struct chain *c);           /* its state, with the next ones */
 void store_through(struct kap_delivery *d, const struct pending *e); /* this event and earlier ones, now */
 void store_position(struct kap_delivery *d);
@@ -718,7 +738,7 @@ void lead_take_back(struct kap_delivery *d, struct target *t); /* the delivery, 
 void lead_repeat(struct kap_delivery *d, struct chain *c);     /* delivers its latest event again */
 void lead_notify(struct kap_delivery *d, const struct kap_delivery_event *given, const struct kap_str *handlers,
                  size_t n);
-void lead_log_state(struct kap_delivery *d, struct chain *c, int64_t time_ns); /* as the driver has it now */
+void lead_log_state(struct kap_delivery *d, struct chain *c, struct latest latest); /* as the driver has it now */
 /* The event was delivered elsewhere, except to the handlers in `but`. */
 void lead_settled(struct kap_delivery *d, struct pending *e, const char *const *but, size_t n);
 void lead_report_late(struct kap_delivery *d); /* to a new leader: deliveries that ended here */

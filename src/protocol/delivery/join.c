@@ -175,13 +175,13 @@ static void take_record(struct kap_delivery *d, struct reader *r)
 static void take_state(struct kap_delivery *d, struct reader *r)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
-    const int64_t time_ns = get_signed(r);
+    const struct latest latest = get_latest(r);
     const struct kap_str blob = get_text(r);
     if (r->bad)
         return;
     struct chain *c = chain_of(d, topic, id);
     d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
-    chain_changed(d, c, d->log.last, time_ns);
+    chain_changed(d, c, d->log.last, latest);
 }
 
 /* ---- the leader ---- */
@@ -388,7 +388,7 @@ static void note_held_back(struct peer *from, const struct chain *c, int64_t tim
 static void merge_state(struct kap_delivery *d, struct peer *from, struct reader *r)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
-    const int64_t time_ns = get_signed(r);
+    const struct latest latest = get_latest(r);
     const struct kap_str blob = get_text(r);
     const bool was_delivered = get_number(r);
     const uint32_t delivered_key = (uint32_t)get_number(r);
@@ -398,14 +398,15 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
         return;
     struct chain *c = chain_of(d, topic, id);
     if (held_back)
-        note_held_back(from, c, time_ns);
-    const bool ours_arrived_last = c->delivered > from->join.overlaps && time_ns <= c->time_ns;
+        note_held_back(from, c, latest.time_ns);
+    const bool theirs_is_later = output_is_before(c->output, latest.output);
+    const bool ours_arrived_last = c->delivered > from->join.overlaps && !theirs_is_later;
     const bool has_ours_too = c->delivered_late || c->delivered >= sync_apart_from(d, from->join.since);
     c->both_delivered |= was_delivered && !ours_arrived_last && has_ours_too && c->delivered_key != delivered_key;
     const bool has_changed = index > from->join.agreed;
     const struct kap_delivery_merge how = {
-        .is_newer = !c->index || (has_changed && time_ns > c->time_ns &&
-                                  (!from->join.kept_running || from->join.has_unknown_events)),
+        .is_newer = !c->index ||
+                    (has_changed && theirs_is_later && (!from->join.kept_running || from->join.has_unknown_events)),
         .both_changed = c->index > from->join.agreed,
         .has_delivered = was_delivered && from->join.kept_running,
     };
@@ -417,7 +418,7 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
     else if (how.is_newer)
         d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
     if (differs)
-        lead_log_state(d, c, how.is_newer ? time_ns : c->time_ns);
+        lead_log_state(d, c, how.is_newer ? latest : chain_latest(c));
 }
 
 static void send_newest_again(struct kap_delivery *d)

@@ -494,7 +494,7 @@ void lead_accept(struct kap_delivery *d, struct source *s, struct kap_delivery_e
     write_event(d, ev, &accepted, from, serial);
     record_accept(&s->record, &accepted, d->log.last);
     sources_note_end(d, ev, &accepted, d->log.last);
-    chain_changed(d, c, d->log.last, ev->time_ns);
+    chain_changed(d, c, d->log.last, (struct latest){ ev->time_ns, accepted.at });
     c->held_back = ev->held_back;
     const bool has_earlier = c->queues;
     if (pending_add(d, c, ev, &accepted, d->log.last, d->named.v, d->named.n))
@@ -519,7 +519,10 @@ static bool is_latest_pending(const struct chain *c, const char *handler)
     const struct target *t = first_target(c, handler);
     while (t && t->next)
         t = t->next;
-    return t && t->pending->ev.time_ns >= c->time_ns;
+    if (!t)
+        return false;
+    const struct pending *last = t->pending;
+    return last->ev.again ? last->ev.time_ns >= c->time_ns : !output_is_before(last->report.at, c->output);
 }
 
 /* Gives an event that repeats the state of its chain a key of its own, and its binary form in `blob`. */
@@ -541,7 +544,7 @@ static void accept_repetition(struct kap_delivery *d, struct chain *c, const str
 {
     const struct report report = { .at = { c->time_ns, 1 }, .level = ev->level };
     write_event(d, ev, &report, 0, 0);
-    chain_changed(d, c, d->log.last, c->time_ns);
+    chain_changed(d, c, d->log.last, chain_latest(c));
     c->held_back = ev->held_back;
     if (pending_new(d, ev, &report, d->log.last, d->named.v, d->named.n))
         add_due(&d->lead.due, c, d->log.last, d->now);
@@ -583,20 +586,20 @@ void lead_notify(struct kap_delivery *d, const struct kap_delivery_event *given,
     accept_repetition(d, c, &ev);
 }
 
-void lead_log_state(struct kap_delivery *d, struct chain *c, int64_t time_ns)
+void lead_log_state(struct kap_delivery *d, struct chain *c, struct latest latest)
 {
-    const bool held_back = c->held_back && time_ns == c->time_ns;
+    const bool held_back = c->held_back && latest.time_ns == c->time_ns;
     struct kap_buf *entry = log_begin_entry(d, LOG_STATE);
     if (entry) {
         kap_buf_reset(&d->blob);
         (void)d->io.state_get(d->io.ctx, chain_topic(c), chain_id(c), &d->blob);
         put_text(entry, chain_topic(c));
         put_text(entry, chain_id(c));
-        put_signed(entry, time_ns);
+        put_latest(entry, latest);
         put_text(entry, kap_buf_str(&d->blob));
         log_end_entry(d);
     }
-    chain_changed(d, c, d->log.last, time_ns);
+    chain_changed(d, c, d->log.last, latest);
     c->held_back = held_back;
 }
 

@@ -188,6 +188,21 @@ void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body)
 
 enum { TELLS_CHANGES = 1, AGAIN = 2, OF_BATCH = 4, IS_DECIDED = 8, HELD_BACK = 16, IS_OWED = 32, OF_OTHER_LOG = 64 };
 
+void put_latest(struct kap_buf *b, struct latest latest)
+{
+    put_signed(b, latest.time_ns);
+    put_number(b, (uint64_t)latest.output.time_ns - (uint64_t)latest.time_ns);
+    put_number(b, latest.output.n);
+}
+
+struct latest get_latest(struct reader *r)
+{
+    struct latest latest = { .time_ns = get_signed(r) };
+    latest.output.time_ns = (int64_t)((uint64_t)latest.time_ns + get_number(r));
+    latest.output.n = (uint32_t)get_number(r);
+    return latest;
+}
+
 void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const struct report *report)
 {
     put_key(b, ev->source);
@@ -262,7 +277,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
         if (d->io.accepted_again)
             d->io.accepted_again(d->io.ctx, &ev, handlers, n);
         struct chain *c = chain_of(d, ev.topic, ev.id);
-        chain_changed(d, c, index, ev.time_ns);
+        chain_changed(d, c, index, chain_latest_at(c, ev.time_ns));
         c->held_back = ev.held_back;
         pending_new(d, &ev, &report, index, handlers, n);
         return;
@@ -279,7 +294,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
     d->named.n = 0;
     ev.index = index;
     ev.form = d->io.accept(d->io.ctx, &ev, &d->named);
-    chain_changed(d, c, index, ev.time_ns);
+    chain_changed(d, c, index, (struct latest){ ev.time_ns, report.at });
     c->held_back = ev.held_back;
     pending_new(d, &ev, &report, index, handlers, n);
     if (from == d->process)
@@ -334,14 +349,14 @@ static void take_view(struct kap_delivery *d, struct reader *r, uint64_t index, 
 static void take_state(struct kap_delivery *d, struct reader *r, uint64_t index)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
-    const int64_t time_ns = get_signed(r);
+    const struct latest latest = get_latest(r);
     const struct kap_str blob = get_text(r);
     if (r->bad)
         return;
     struct chain *c = chain_of(d, topic, id);
-    const bool held_back = c->held_back && time_ns == c->time_ns;
+    const bool held_back = c->held_back && latest.time_ns == c->time_ns;
     d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
-    chain_changed(d, c, index, time_ns);
+    chain_changed(d, c, index, latest);
     c->held_back = held_back;
 }
 

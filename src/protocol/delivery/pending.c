@@ -282,10 +282,11 @@ void chains_fit(struct kap_delivery *d)
     kap_table_fit(&d->pending.chains);
 }
 
-void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int64_t time_ns)
+void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, struct latest latest)
 {
     c->index = index;
-    c->time_ns = time_ns;
+    c->time_ns = latest.time_ns;
+    c->output = latest.output;
     c->held_back = false;
     chain_store(d, c);
 }

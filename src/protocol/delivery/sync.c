@@ -61,7 +61,7 @@ static void send_state(struct kap_delivery *d, struct peer *to, const struct cha
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_text(&b, chain_topic(c));
     put_text(&b, chain_id(c));
-    put_signed(&b, c->time_ns);
+    put_latest(&b, chain_latest(c));
     put_text(&b, kap_buf_str(&d->blob));
     put_number(&b, was_delivered);
     put_number(&b, c->delivered_key);
