@@ -867,6 +867,30 @@ static void a_definition_passes_a_cut_between_two_members_at_once(void **state)
     pass_a_cut(false);
 }
 
+static void cut_from_first(struct world *w, int member, bool is_cut)
+{
+    w->cut[0][member] = w->cut[member][0] = is_cut;
+    look_around(w, true);
+}
+
+static void a_member_that_returns_passes_a_definition_over_a_cut(void **state)
+{
+    struct world *w = world_new(sim_seed(), 3, (struct kap_catalog_faults){ 0 }, false);
+    for (int i = 0; i < w->n; i++)
+        w->listed |= sim_one(i);
+    cut_from_first(w, 2, true);
+    for (int i = 0; i < 10; i++) {
+        cut_from_first(w, 1, true);
+        change(w, 0, i % IDS, false);
+        sim_run(w->sim, 3 * KAP_S + below(w, 1000) * KAP_MS);
+        assert_false(shown_by_all(w));
+        cut_from_first(w, 1, false);
+        assert_true(sim_run_until(w->sim, 1500 * KAP_MS, shown_by_all, w));
+    }
+    assert_string_equal(w->violation, "");
+    world_free(w);
+}
+
 /* What is changed by a clock that is an hour ahead is known to all, and no later change loses against it. */
 static void a_clock_far_ahead_does_no_harm(void **state)
 {
@@ -914,6 +938,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_member_away_for_a_week),
         cmocka_unit_test(a_definition_reaches_a_hundred_members_in_time),
         cmocka_unit_test(a_definition_passes_a_cut_between_two_members_at_once),
+        cmocka_unit_test(a_member_that_returns_passes_a_definition_over_a_cut),
         cmocka_unit_test(a_clock_far_ahead_does_no_harm),
         cmocka_unit_test(each_rule_is_needed),
     };

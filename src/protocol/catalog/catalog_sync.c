@@ -367,6 +367,14 @@ static void pass_on(struct kap_catalog *c, const Kap__Rpc__CatalogMessage *m, co
     }
 }
 
+/* Entries of a repair are not pushed, and another member may not reach the one that they came from. */
+static void compare_with_others(struct kap_catalog *c, const struct peer *repaired)
+{
+    for (size_t i = 0; i < c->npeers; i++)
+        if (c->peers[i] != repaired && c->peers[i]->equal_seq != c->durable_seq)
+            peer_compare_at(c->peers[i], catalog_now(c));
+}
+
 static void got_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
     if (m->digest == c->root && catalog_is_durable(c)) {
@@ -375,8 +383,10 @@ static void got_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc__Ca
         p->equal_seq = c->durable_seq;
         p->behind = p->repairing = false;
         p->pause_ns = RETRY_NS;
-        if (told)
+        if (told) {
             catalog_notice(c, KAP_CATALOG_IN_SYNC, kap_str(p->id), "definitions agree");
+            compare_with_others(c, p);
+        }
         catalog_collect(c);
     } else if (!c->config.faults.no_repair) {
         p->repairing = true;
