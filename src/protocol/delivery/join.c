@@ -440,6 +440,8 @@ static void welcome(struct kap_delivery *d, struct peer *to, struct reader *r)
     drop_delivered(d, to, since);
     send_newest_again(d);
     join_forget(to);
+    /* The member may have left the view unnoticed. It would take the next entry of a view for its admission, and lack the changes. */
+    view_remove(d, to->contact.process);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, d->log.last);
     put_terms(d, &b);

@@ -98,6 +98,17 @@ void view_append(struct kap_delivery *d, const struct view_member *members, size
     view_set(d, d->view.number + 1, copy, n, d->log.last);
 }
 
+void view_remove(struct kap_delivery *d, uint64_t process)
+{
+    struct view_member members[KAP_MEMBERS_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < d->view.n; i++)
+        if (d->view.members[i].process != process)
+            members[n++] = d->view.members[i];
+    if (n < d->view.n)
+        view_append(d, members, n);
+}
+
 void view_leave(struct kap_delivery *d, const char *why)
 {
     if (d->view.role != OUTSIDE)
