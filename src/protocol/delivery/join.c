@@ -96,6 +96,8 @@ void join_on_send_changes(struct kap_delivery *d, struct peer *from, struct read
     if (get_number(r) != d->join.round || r->bad || d->view.role != OUTSIDE || d->join.asked != from->contact.process)
         return;
     d->join.asked_at = d->now;
+    /* A member may have been on a side of its own without knowing it, as it took silent members for ones without a view. */
+    d->input.was_apart |= d->log.last > since && !d->log.restarted;
     sync_begin(d, from, since);
 }
 
