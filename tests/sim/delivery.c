@@ -1067,8 +1067,11 @@ static void earlier_failures(void **state)
      *  - A member that was asked to deliver leaves the view and returns.
      *  - The answers to two requests to join arrive at once.
      *  - The new leader lacks events that a joining member knows, so its number of events is too low.
-     *  - A new write of a joining member is ready before the points that it brings along. */
-    static const uint64_t stalled[] = { 109, 114, 211, 346, 1278, 21690, 26134416 };
+     *  - A new write of a joining member is ready before the points that it brings along.
+     *  - So it is if that member has not noticed that it was on a side of its own.
+     *  - Two members join at once, while the leader still has them in its view.
+     *  - A member is cut off before it has merged, and leads the larger view. */
+    static const uint64_t stalled[] = { 109, 114, 211, 346, 1278, 21690, 26134416, 26714080, 26714380, 26714560 };
     for (size_t i = 0; i < KAP_COUNT(stalled); i++)
         assert_true(run_stalled(stalled[i], false));
     /* A member that was cut off leads, and has an event of its own that is later than those of a joining member. */

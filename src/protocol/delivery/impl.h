@@ -347,7 +347,8 @@ struct log {
     struct term terms[TERMS_MAX];
     size_t nterms;
     bool restarted; /* this member was in no view since its start: all that it knows is from the disk */
-    /* Some events may be missing here: joining was interrupted, or others continued when this member stopped. */
+    /* Some events or points may be missing here: joining or the merge was interrupted, or others continued when this member
+     * stopped. */
     bool incomplete;
     uint64_t lacks_from; /* the first entry whose event was dropped when this member left; 0: none was */
     int64_t stopped_ns;  /* restarted: when its position was stored last, by the wall clock; 0: not known */
@@ -405,7 +406,8 @@ struct input {
     int64_t gathers_until; /* the leader waits for older writes of the others */
     int64_t yields_until;  /* and for those that joining members bring */
     int64_t full_at;       /* see struct peer_input */
-    bool was_apart;        /* it has read or committed entries while it was unsure, and has joined no view since */
+    bool is_merging;       /* it has joined a view, and has not got that view's earlier input */
+    bool was_apart;        /* it may have entries that the others lack, and has joined no view since */
     int64_t holds_until;   /* see kap_delivery_brought_all(); 0: writes do not wait */
     struct kap_delivery_write *last_brought; /* meanwhile; NULL: none waits for its answer */
 };

@@ -483,6 +483,7 @@ bool input_brings(const struct kap_delivery *d)
 void kap_delivery_brought_all(struct kap_delivery *d)
 {
     delivery_input(d);
+    d->input.is_merging &= d->view.role == OUTSIDE; /* A merge that ends outside of its view has failed. */
     d->input.holds_until = 0;
     d->input.last_brought = NULL;
 }
@@ -555,6 +556,7 @@ void input_step(struct kap_delivery *d, enum kap_delivery_step step)
         d->input.committed = 0;
     }
     d->input.holds_until = step == KAP_DELIVERY_JOINED && d->input.was_apart ? d->now + BRING_NS : 0;
+    d->input.is_merging |= step == KAP_DELIVERY_JOINED;
     d->input.leader_ns = 0;
     d->input.was_apart &= step != KAP_DELIVERY_JOINED;
     d->input.last_brought = NULL;
@@ -565,6 +567,10 @@ void input_step(struct kap_delivery *d, enum kap_delivery_step step)
 void input_begin_leading(struct kap_delivery *d)
 {
     d->input.gathers_until = d->view.n > 1 ? d->now + GATHER_NS : 0;
+    if (d->input.is_merging && d->view.n == 1) { /* Its tasks have a gap, and must not replace those of another view. */
+        d->input.is_merging = false;
+        log_set_incomplete(d, true);
+    }
 }
 
 /* The entry tells the member from which position on it has the input. That position is after all of its own, with room for
