@@ -251,7 +251,7 @@ static bool has_task(const json_t *header, struct kap_str task)
     return json_is_string(v) && kap_str_eq(kap_strn(json_string_value(v), json_string_length(v)), task);
 }
 
-#define LOSS "the saved state is lost. A member of a cluster takes it from the others"
+#define LOSS "the saved state is lost. In a cluster a task takes it from another replica"
 
 static bool is_newer(const json_t *header)
 {
