@@ -806,6 +806,7 @@ void input_tick(struct kap_delivery *d);
 int64_t input_deadline(const struct kap_delivery *d);
 bool input_has_network(const struct kap_delivery *d); /* Members are missed, but clients have reached this one since. */
 bool input_awaits(const struct kap_delivery *d, const struct peer *p); /* that follower neither hangs nor lags */
+void input_note_apart(struct kap_delivery *d);                         /* its log has entries that the leader's lacks */
 bool input_brings(const struct kap_delivery *d); /* points from another view, which the log lacks yet */
 void input_step(struct kap_delivery *d, enum kap_delivery_step step);
 void input_begin_leading(struct kap_delivery *d);

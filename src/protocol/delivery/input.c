@@ -473,6 +473,11 @@ static void add_brought(struct kap_delivery *d, struct kap_delivery_write *w)
         d->input.unlogged = d->input.unsent = w;
 }
 
+void input_note_apart(struct kap_delivery *d)
+{
+    d->input.was_apart = true;
+}
+
 bool input_brings(const struct kap_delivery *d)
 {
     if (d->view.role == OUTSIDE)

@@ -97,7 +97,8 @@ void join_on_send_changes(struct kap_delivery *d, struct peer *from, struct read
         return;
     d->join.asked_at = d->now;
     /* A member may have been on a side of its own without knowing it, as it took silent members for ones without a view. */
-    d->input.was_apart |= d->log.last > since && !d->log.restarted;
+    if (d->log.last > since && !d->log.restarted)
+        input_note_apart(d);
     sync_begin(d, from, since);
 }
 
