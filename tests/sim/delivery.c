@@ -225,6 +225,27 @@ static void leader_without_endpoint(struct members *m)
     members_run(m, 10 * KAP_S);
 }
 
+/* A member without data delivers old events when the others have delivered the newest ones. Only its disk shows that later. */
+static void delivers_old_events_alone_and_restarts(struct members *m)
+{
+    const int member = (members_leader(m) + 1) % 3;
+    members_run(m, 30 * KAP_S);
+    members_refuse(m, true);
+    members_run(m, 2 * KAP_S);
+    members_deafen(m, member, true);
+    members_run(m, 200 * KAP_MS);
+    members_bar(m, member, true);
+    members_partition(m, 1U << member);
+    members_refuse(m, false);
+    members_run(m, 15 * KAP_S);
+    members_bar(m, member, false);
+    members_run(m, 20 * KAP_S);
+    members_kill(m, member);
+    members_partition(m, 0);
+    members_deafen(m, member, false);
+    members_start(m, member);
+}
+
 /* Its stored position is before the events that it left to the others, and so before the view in which it left. */
 static void starts_alone_after_a_stop_with_pending_events(struct members *m)
 {
@@ -660,6 +681,7 @@ static const struct scenario scenarios[] = {
     { "stopped while it delivers for the leader", stopped_while_it_delivers_for_the_leader, 8 * KAP_S,
       .options = { .endpoint_ns = 200 * KAP_MS } },
     { "starts alone after a stop with pending events", starts_alone_after_a_stop_with_pending_events, 8 * KAP_S },
+    { "delivers old events alone, and restarts", delivers_old_events_alone_and_restarts, 8 * KAP_S },
     { "killed before its position is stored", killed_before_its_position_is_stored, 20 * KAP_S },
     { "all members replaced", all_replaced, KAP_S, .options = { .spares = 3 } },
     { "a single server leaves as others are added", leaves_as_others_are_added, 2 * KAP_S,

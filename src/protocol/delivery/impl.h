@@ -626,7 +626,8 @@ bool view_lags(const struct kap_delivery *d, const struct peer *p); /* the other
 int64_t view_trusts_until(const struct kap_delivery *d, const struct peer *p);
 /* it may be running, and may have delivered events */
 bool view_misses(const struct kap_delivery *d, const struct peer *p);
-bool view_is_cut_off(const struct kap_delivery *d); /* most others are missed: this member may be cut off */
+bool view_misses_some(const struct kap_delivery *d); /* members outside of the view may deliver too */
+bool view_is_cut_off(const struct kap_delivery *d);  /* most others are missed: this member may be cut off */
 void view_look_for_rivals(struct kap_delivery *d);
 bool view_awaits_rival(const struct kap_delivery *d); /* another view is heard, and one of both will end in a moment */
 /* this member leaves, and the others know what it knows, or its view does */

@@ -219,6 +219,11 @@ void pending_delivered(struct kap_delivery *d, struct pending *e, const char *ha
     const uint64_t view_from = d->log.nterms ? d->log.terms[d->log.nterms - 1].from : 0;
     e->chain->delivered_before = t->left_before && (e->chain->delivered_before || e->chain->delivered < view_from);
     e->chain->delivered = index;
+    /* After a restart only the index of the state shows that this view has delivered an event of an earlier one. */
+    if (d->view.role == LEADS && e->chain->index < view_from && !e->chain->delivered_before && view_misses_some(d)) {
+        e->chain->index = index;
+        chain_store(d, e->chain);
+    }
     schedule_save(d);
     if (d->io.ended) {
         d->io.ended(d->io.ctx, &e->ev, kap_str(handler), verdict, wall_ns);

@@ -431,7 +431,7 @@ bool view_misses(const struct kap_delivery *d, const struct peer *p)
     return d->view.role == LEADS && may_have_delivered(d, p);
 }
 
-static bool misses_some(const struct kap_delivery *d)
+bool view_misses_some(const struct kap_delivery *d)
 {
     for (size_t i = 0; i < d->npeers; i++)
         if (may_have_delivered(d, &d->peers[i]))
@@ -441,7 +441,7 @@ static bool misses_some(const struct kap_delivery *d)
 
 bool view_is_cut_off(const struct kap_delivery *d)
 {
-    return 2 * d->view.n <= d->nlisted + 1 && misses_some(d) && has_rule(d, KAP_DELIVERY_WAIT_FOR_OTHERS);
+    return 2 * d->view.n <= d->nlisted + 1 && view_misses_some(d) && has_rule(d, KAP_DELIVERY_WAIT_FOR_OTHERS);
 }
 
 static bool is_rival(const struct kap_delivery *d, const struct peer *p)
@@ -479,7 +479,7 @@ int64_t view_wait_ns(const struct kap_delivery *d)
         return 0;
     if (view_awaits_rival(d) || expects_some(d))
         return INT64_MAX;
-    return misses_some(d) && !view_is_cut_off(d) ? OTHERS_NS : 0;
+    return view_misses_some(d) && !view_is_cut_off(d) ? OTHERS_NS : 0;
 }
 
 /* ---- time ---- */
@@ -571,7 +571,7 @@ void view_tick(struct kap_delivery *d)
     watch_answers(d);
     if (d->view.role == LEADS)
         leave_out(d);
-    if (d->view.role == LEADS && !misses_some(d))
+    if (d->view.role == LEADS && !view_misses_some(d))
         log_set_incomplete(d, false); /* no other member knows more */
     if (d->view.role == FOLLOWS)
         follow(d);
