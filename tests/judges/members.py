@@ -54,6 +54,7 @@ class Member(Host):
         self.name, self.log = name, self.folder / 'stderr.log'
         self.trouble = DOWN  # why it takes no data, or ''
         self.strikes: list[float] = []  # when it was killed, frozen or cut off
+        self.freezes: list[tuple[float, float]] = []  # when it was frozen, and thawed
         self.environment: list[str] = []  # NAME=VALUE
 
     @property
@@ -140,6 +141,7 @@ class Member(Host):
         self.pause()
 
     def thaw(self) -> None:
+        self.freezes.append((self.strikes[-1], time.monotonic()))
         self.resume()
         self.trouble = ''
 

@@ -65,12 +65,18 @@ class Count:
         """How often an event may come: again if its sender was struck before it can have told the others, or no member was
         left then, and once from each side while members are parted, the newest once more when they meet."""
         first, outages = arrivals[0], [begin for begin, _ in self.outages]
-        struck = sum(any(a.time - 1 < t < a.answered + 0.1 for t in self.members[a.sender].strikes + outages)
+        struck = sum(any(a.time - 1 < t < a.answered + 0.1 for t in self.members[a.sender].strikes + outages) or self.left_late(a)
                      for a in arrivals[:2])
         parted = any(begin - 0.2 < first.time < end + 1 for begin, end in self.splits)
         after = self.feed.offered.get(Point(first.id, first.seq + 1), math.inf)
         renewed = any(first.time < end + REDIAL and end < arrivals[-1].time and after > max(end, first.time) - 1 for end in self.merges)
         return 1 + struck + parted + renewed
+
+    def left_late(self, arrival: Arrival) -> bool:
+        """Whether its sender was frozen while it made the request, which then left at the thaw."""
+        offered = self.feed.offered.get(Point(arrival.id, arrival.seq), math.inf)
+        return any(frozen - 1 < offered < frozen and thawed < arrival.time < thawed + 1
+                   for frozen, thawed in self.members[arrival.sender].freezes)
 
     def died_young(self, event: tuple[str, str, int]) -> bool:
         """Whether no member was left within a second of its coming: only what could wait for 0.2 s has to be kept."""
