@@ -16,6 +16,8 @@ int kap_str_cmp(struct kap_str a, struct kap_str b)
 
 bool kap_str_is_nocase(struct kap_str a, const char *b)
 {
+    if (a.n > 0 && (a.p[0] | 0x20) != (b[0] | 0x20)) /* Searches in lists reject most names by their first letter. */
+        return false;
     return a.n == strlen(b) && (a.n == 0 || strncasecmp(a.p, b, a.n) == 0);
 }
 

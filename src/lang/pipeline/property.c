@@ -8,9 +8,15 @@
 
 #include <ctype.h>
 
+/* toupper() would look up the locale for each of the many names that a search compares. */
+static int capital(char c)
+{
+    return c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c;
+}
+
 bool kap_bind_name_is(struct kap_str name, const char *method)
 {
-    if (name.n == 0 || toupper((unsigned char)name.p[0]) != toupper((unsigned char)method[0]))
+    if (name.n == 0 || capital(name.p[0]) != capital(method[0]))
         return false;
     return name.n == strlen(method) && memcmp(name.p + 1, method + 1, name.n - 1) == 0;
 }

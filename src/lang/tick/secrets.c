@@ -41,8 +41,10 @@ static void mark(struct search *s, const struct kap_expr *e)
 /* The index of the first secret argument of a property; SIZE_MAX: none. The first argument of a table is a key. */
 static size_t first_secret(const struct kap_prop *props, struct kap_str name)
 {
-    const struct kap_prop *p = kap_bind_find(props, name);
-    return !p || !kap_prop_is_hidden(p) ? SIZE_MAX : p->kind == KAP_PROP_CALL ? 1 : 0;
+    for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++)
+        if (kap_prop_is_hidden(p) && p->name && kap_bind_name_is(name, p->name))
+            return p->kind == KAP_PROP_CALL ? 1 : 0;
+    return SIZE_MAX;
 }
 
 /* What the next property of a chain is called on. */
