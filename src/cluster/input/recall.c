@@ -10,9 +10,8 @@
 #define COPY KAP_STR("known-points")
 #define RETRY_NS (5 * KAP_S)
 enum { COPY_FORMAT = 1 }; /* of kap_known_write() */
-enum {
-    PAUSE_FACTOR = 20
-}; /* One gap may follow another, so a pause of this many times its duration follows each copy. */
+/* One gap may follow another. So each copy is followed by a pause of this many times its duration. */
+enum { PAUSE_FACTOR = 20 };
 
 void order_read_log(struct kap_order *o, int64_t after_ns, int64_t until_ns,
                     bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx)
