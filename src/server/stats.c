@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/timer.h"
 #include "stream/engine/recovery.h"
+#include "tasks/task.h"
 
 struct kap_stats_service {
     const struct kap_config_stats *config;
@@ -12,6 +13,19 @@ struct kap_stats_service {
     struct kap_timer timer;
     int64_t next_ns; /* by the wall clock */
 };
+
+/* The statistics of all members would reach each of them, so their traffic grows with the square of the cluster's size.
+ * While no task can read them, they are only counted as this member's `ingress`. */
+static enum kap_status write_in_cluster(const struct kap_api *api, const struct kap_write *w, struct kap_error *err)
+{
+    struct kap_input *in = NULL;
+    size_t n;
+    if (kap_tasks_use_database(api->tasks, w->db))
+        return api->forwarding->send_lines(api->forwarding->ctx, w, false, err);
+    const enum kap_status st = kap_engine_parse(api->engine, w, &in, &n, err);
+    kap_input_free(in);
+    return st;
+}
 
 static void write_all(const struct kap_stats_service *s, int64_t now_ns)
 {
@@ -24,7 +38,7 @@ static void write_all(const struct kap_stats_service *s, int64_t now_ns)
                                  .precision = KAP_STR("n"),
                                  .body = kap_buf_str(&lines),
                                  .is_own = true };
-    const enum kap_status st = cluster->has_members(cluster->ctx) ? cluster->send_lines(cluster->ctx, &w, false, &err)
+    const enum kap_status st = cluster->has_members(cluster->ctx) ? write_in_cluster(s->api, &w, &err)
                                                                   : kap_engine_write(s->api->engine, &w, NULL, &err);
     if (st != KAP_OK)
         kap_log(KAP_LOG_ERROR, "stats", "cannot write statistics", kap_kv_s("err", err.msg));

@@ -255,6 +255,20 @@ void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const str
     kap_free(v);
 }
 
+bool kap_tasks_use_database(struct kap_tasks *t, struct kap_str db)
+{
+    bool is_used = false;
+    size_t i = 0;
+    kap_lock(&t->lock);
+    for (void *entry; !is_used && kap_map_next(t->tasks, &i, NULL, &entry);) {
+        const struct kap_definition *def = ((const struct kap_task_entry *)entry)->def;
+        for (size_t k = 0; k < def->ndbrps; k++)
+            is_used |= kap_str_eq(def->dbrps[k].db, db);
+    }
+    kap_unlock(&t->lock);
+    return is_used;
+}
+
 void kap_tasks_each_running(struct kap_tasks *t, void (*fn)(void *ctx, struct kap_str id), void *ctx)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();

@@ -168,6 +168,8 @@ struct kap_task_input {
 };
 int64_t kap_tasks_enabled_run(struct kap_tasks *t, struct kap_str id); /* 0: not enabled */
 void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx);
+/* Some task names the database. A disabled one counts, as its input can be recorded. */
+bool kap_tasks_use_database(struct kap_tasks *t, struct kap_str db);
 /* Enabled tasks that do not run, and why. */
 void kap_tasks_each_failed(struct kap_tasks *t, void (*fn)(void *ctx, struct kap_str id, const char *error), void *ctx);
 

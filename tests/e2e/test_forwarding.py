@@ -91,6 +91,19 @@ class Forwarding(unittest.TestCase):
     def stat(self, member, name):
         return member.stats('kapacitor_forwarding')[name]
 
+    def test_members_exchange_their_statistics_only_for_a_task(self):
+        a, b = self.make(1, ('serverA', 'serverB'), '[stats]\n  stats-interval = "50ms"\n')
+
+        def counted():
+            return sum(s['values']['points_received'] for s in a.get('/debug/vars')['kapacitor'].values()
+                       if s['name'] == 'ingress' and s['tags']['measurement'] == 'kapacitor')
+        sent, before = self.stat(a, 'sent'), counted()
+        wait_for('further statistics', lambda: counted() >= before + 3)
+        self.assertEqual(self.stat(a, 'sent'), sent)
+        a.post('/tasks', {'id': 'self', 'status': 'enabled', 'dbrps': [{'db': '_kapacitor', 'rp': 'autogen'}],
+                          'script': "stream|from().measurement('kapacitor').groupBy('host')|httpOut('x')"})
+        wait_for('the task has the statistics of both', lambda: len(b.get('/tasks/self/x')['series'] or []) == 2)
+
     def test_a_member_that_was_removed_refuses_the_clients_of_a_balancer(self):
         a, old = self.make(names=('serverA', 'serverB'))
         self.define('count', COUNT, 2)
@@ -269,7 +282,7 @@ class Forwarding(unittest.TestCase):
         for _ in range(20):
             with self.assertRaises(Failed):
                 a.write('nonsense\n', 'd', 'r', 's')
-        self.assertLess(self.stat(a, 'sent'), sent + 20)  # The server's own statistics count too.
+        self.assertEqual(self.stat(a, 'sent'), sent)
         with self.assertRaisesRegex(Failed, "(?s)400 .*partial write: unable to parse 'nonsense'"):
             a.write('m v=1i 1\nnonsense\nm v=2u 2\nm v=NaN 3\nm v=4i 4\n', 'd', 'r', 's')
         b.write('m v=0i 5\n', 'd', 'r', 's')
