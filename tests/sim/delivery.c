@@ -1072,6 +1072,27 @@ static void newest_again_only_if_the_order_is_unknown(void **state)
     assert_int_equal(repeated_after_return(10 * KAP_S), 0);
 }
 
+static uint64_t messages_of_ten_seconds(struct members *m)
+{
+    const uint64_t before = members_messages(m);
+    members_run(m, 10 * KAP_S);
+    return members_messages(m) - before;
+}
+
+/* A message that is relayed as well costs three. */
+static void relays_end_after_a_stall(void **state)
+{
+    struct members *m = members_new(sim_seed(), &(struct members_options){ .members = 3 });
+    members_run(m, 8 * KAP_S);
+    members_feed(m, SOURCES, EVERY, 40 * KAP_S);
+    const uint64_t calm = messages_of_ten_seconds(m);
+    const int leader = members_leader(m);
+    members_stall(m, leader, (leader + 1) % 3, KAP_S);
+    members_run(m, 5 * KAP_S);
+    assert_in_range(messages_of_ten_seconds(m), 1, calm + calm / 4);
+    members_free(m);
+}
+
 /* Runs that failed once:
  *  - Two members join at the same time while thousands of events wait.
  *  - A suspended member has raised the events of hosts that share an ID in another order than they were accepted.
@@ -1157,7 +1178,7 @@ static void each_rule_is_needed(void **state)
 
 int main(int argc, char **argv)
 {
-    struct CMUnitTest tests[KAP_COUNT(scenarios) + 9];
+    struct CMUnitTest tests[KAP_COUNT(scenarios) + 10];
     for (size_t i = 0; i < KAP_COUNT(scenarios); i++)
         tests[i] = (struct CMUnitTest){ .name = scenarios[i].name,
                                         .test_func = play_scenario,
@@ -1171,6 +1192,7 @@ int main(int argc, char **argv)
     tests[KAP_COUNT(scenarios) + 6] = (struct CMUnitTest)cmocka_unit_test(silenced_runs);
     tests[KAP_COUNT(scenarios) + 7] = (struct CMUnitTest)cmocka_unit_test(restarted_runs);
     tests[KAP_COUNT(scenarios) + 8] = (struct CMUnitTest)cmocka_unit_test(newest_again_only_if_the_order_is_unknown);
+    tests[KAP_COUNT(scenarios) + 9] = (struct CMUnitTest)cmocka_unit_test(relays_end_after_a_stall);
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
     else if (!getenv("KAP_SOAK")) /* it tests the simulator, and takes longer than all the others together */

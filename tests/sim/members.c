@@ -561,6 +561,7 @@ static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
     const struct node *other = &n->m->nodes[to];
     if (!is_linked(n, other))
         return;
+    n->m->messages++;
     if (n->slow_ns || other->slow_ns || n->m->lost_percent[n->number][to] ||
         n->m->stalled_until[n->number][to] > n->m->sim->now_ns)
         send_on_stream(n, other, bytes);
@@ -1171,6 +1172,11 @@ struct members_verdict members_judge(struct members *m)
                 break;
             }
     return v;
+}
+
+uint64_t members_messages(const struct members *m)
+{
+    return m->messages;
 }
 
 struct kap_delivery_stats members_stats(const struct members *m, int member)

@@ -61,8 +61,11 @@ void relay_receive(struct kap_delivery *d, struct kap_str bytes)
     if (r.bad || !p || !p->listed)
         return;
     if (is_ours) {
-        relay_note_stall(d, p); /* the answer uses both paths too */
+        const uint64_t clock = p->contact.clock;
         delivery_receive(d, p, r.in, false);
+        /* The answer uses both paths too if this one was the faster. Otherwise both members would go on doing so forever. */
+        if (p->contact.clock != clock)
+            relay_note_stall(d, p);
     } else if (reaches(d, p))
         d->io.send(d->io.ctx, to, bytes);
 }
