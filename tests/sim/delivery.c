@@ -18,6 +18,7 @@ struct scenario {
     int64_t pause_ns; /* the longest delay that is allowed */
     uint32_t needs;   /* rules without which the scenario fails */
     struct members_options options;
+    bool may_repeat; /* Each side of a partition may send an event, also after the partition. */
 };
 
 /* Prints what is wrong with the input, unless a rule is disabled. */
@@ -47,8 +48,8 @@ static struct members_verdict run_scenario(const struct scenario *s, uint32_t wi
     s->play(m);
     members_run(m, KAP_MAX(end_ns - members_sim(m)->now_ns, 0) + 20 * KAP_S);
     const struct members_verdict v = members_judge(m);
-    *ok = has_all_input(&v, without) && v.events > 100 && !v.lost && !v.twice && !v.disorder && !v.stale && !v.differ &&
-          v.link_bytes <= LINK_BYTES && v.pause_ns <= s->pause_ns;
+    *ok = has_all_input(&v, without) && v.events > 100 && !v.lost && (s->may_repeat || (!v.twice && !v.disorder)) &&
+          !v.stale && !v.differ && v.link_bytes <= LINK_BYTES && v.pause_ns <= s->pause_ns;
     if (!*ok && !without)
         members_report(m);
     members_free(m);
@@ -173,7 +174,7 @@ static void sides_end_differently(struct members *m)
 }
 
 /* The larger side gets the newest points only after the partition, when the smaller one has delivered their events. */
-static void smaller_side_is_ahead(struct members *m)
+static void run_ahead(struct members *m, bool restarts)
 {
     const int leader = members_leader(m);
     members_run(m, 20 * KAP_S);
@@ -182,10 +183,22 @@ static void smaller_side_is_ahead(struct members *m)
     members_deafen(m, (leader + 1) % 3, true);
     members_deafen(m, (leader + 2) % 3, true);
     members_run(m, 3 * KAP_S);
+    if (restarts)
+        members_away(m, KILL, leader, KAP_S);
     members_partition(m, 0);
     members_run(m, 5 * KAP_S);
     members_deafen(m, (leader + 1) % 3, false);
     members_deafen(m, (leader + 2) % 3, false);
+}
+
+static void smaller_side_is_ahead(struct members *m)
+{
+    run_ahead(m, false);
+}
+
+static void smaller_side_is_ahead_and_restarts(struct members *m)
+{
+    run_ahead(m, true);
 }
 
 /* Two members do not reach each other; the third one reaches both. */
@@ -675,6 +688,11 @@ static const struct scenario scenarios[] = {
       .options = { .unit_ns = 30 * KAP_S } },
     { "the smaller side is ahead, with late times", smaller_side_is_ahead, 8 * KAP_S,
       .options = { .late_ns = 30 * KAP_S } },
+    /* The disk has no output IDs, so the larger side sends these events too. The newest one still arrives last. */
+    { "it is ahead and restarts, with equal times", smaller_side_is_ahead_and_restarts, 8 * KAP_S,
+      .options = { .unit_ns = 30 * KAP_S }, .may_repeat = true },
+    { "it is ahead and restarts, with late times", smaller_side_is_ahead_and_restarts, 8 * KAP_S,
+      .options = { .late_ns = 30 * KAP_S }, .may_repeat = true },
     { "two members do not reach each other", broken_connection, 2 * KAP_S, RULE(RELAY) },
     { "the endpoint is down", endpoint_down, 2 * KAP_S },
     { "only one member reaches the endpoint", leader_without_endpoint, 3 * KAP_S, RULE(OTHER_ROUTE) },
