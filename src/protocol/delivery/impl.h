@@ -638,7 +638,8 @@ int64_t view_wait_ns(const struct kap_delivery *d);
 size_t view_size(const struct kap_delivery *d); /* the number of members that hear each other */
 void view_tick(struct kap_delivery *d);
 int64_t view_deadline(const struct kap_delivery *d);
-void view_remove(struct kap_delivery *d, uint64_t process); /* on the leader; the process need not be in the view */
+size_t view_without(const struct kap_delivery *d, const char *id, struct view_member *ret); /* the other members */
+void view_remove(struct kap_delivery *d, const struct peer *p); /* on the leader; it need not be in the view */
 void view_leave(struct kap_delivery *d, const char *why);
 void view_append(struct kap_delivery *d, const struct view_member *members, size_t n); /* as the leader */
 void view_set(struct kap_delivery *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index);

@@ -444,7 +444,7 @@ static void welcome(struct kap_delivery *d, struct peer *to, struct reader *r)
     send_newest_again(d);
     join_forget(to);
     /* The member may have left the view unnoticed. It would take the next entry of a view for its admission, and lack the changes. */
-    view_remove(d, to->contact.process);
+    view_remove(d, to);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, d->log.last);
     put_terms(d, &b);
@@ -459,10 +459,7 @@ static void welcome(struct kap_delivery *d, struct peer *to, struct reader *r)
 void join_admit(struct kap_delivery *d, struct peer *to)
 {
     struct view_member members[KAP_MEMBERS_MAX];
-    size_t n = 0;
-    for (size_t i = 0; i < d->view.n; i++)
-        if (strcmp(d->view.members[i].id, to->id) != 0)
-            members[n++] = d->view.members[i];
+    const size_t n = view_without(d, to->id, members);
     if (n == KAP_COUNT(members))
         return;
     members[n].process = to->contact.process;

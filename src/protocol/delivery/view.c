@@ -98,15 +98,20 @@ void view_append(struct kap_delivery *d, const struct view_member *members, size
     view_set(d, d->view.number + 1, copy, n, d->log.last);
 }
 
-void view_remove(struct kap_delivery *d, uint64_t process)
+size_t view_without(const struct kap_delivery *d, const char *id, struct view_member *ret)
 {
-    struct view_member members[KAP_MEMBERS_MAX];
     size_t n = 0;
     for (size_t i = 0; i < d->view.n; i++)
-        if (d->view.members[i].process != process)
-            members[n++] = d->view.members[i];
-    if (n < d->view.n)
-        view_append(d, members, n);
+        if (strcmp(d->view.members[i].id, id) != 0)
+            ret[n++] = d->view.members[i];
+    return n;
+}
+
+void view_remove(struct kap_delivery *d, const struct peer *p)
+{
+    struct view_member members[KAP_MEMBERS_MAX];
+    if (view_has(d, p->contact.process))
+        view_append(d, members, view_without(d, p->id, members));
 }
 
 void view_leave(struct kap_delivery *d, const char *why)
