@@ -101,7 +101,7 @@ static int64_t divide_by_zero(struct kap_run *r)
     return 0;
 }
 
-/* Many processors divide numbers of 32 bits three times as fast as those of 64 bits. */
+/* Many processors divide numbers of 32 bits faster than those of 64 bits. */
 static inline bool are_small(int64_t x, int64_t y)
 {
     return ((uint64_t)x | (uint64_t)y) <= UINT32_MAX;

@@ -378,12 +378,12 @@ static void compare_with_others(struct kap_catalog *c, const struct peer *repair
 static void got_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
     if (m->digest == c->root && catalog_is_durable(c)) {
-        const bool told = p->repairing;
+        const bool was_repairing = p->repairing;
         catalog_has_agreed(c);
         p->equal_seq = c->durable_seq;
         p->behind = p->repairing = false;
         p->pause_ns = RETRY_NS;
-        if (told) {
+        if (was_repairing) {
             catalog_notice(c, KAP_CATALOG_IN_SYNC, kap_str(p->id), "definitions agree");
             compare_with_others(c, p);
         }
