@@ -104,6 +104,18 @@ class Forwarding(unittest.TestCase):
                           'script': "stream|from().measurement('kapacitor').groupBy('host')|httpOut('x')"})
         wait_for('the task has the statistics of both', lambda: len(b.get('/tasks/self/x')['series'] or []) == 2)
 
+    def test_the_standby_of_a_task_on_the_statistics_has_logged_them(self):
+        members = self.make(1, ('serverA', 'serverB'), '[stats]\n  stats-interval = "50ms"\n')
+        members[0].post('/tasks', {'id': 'sum', 'status': 'enabled', 'dbrps': [{'db': '_kapacitor', 'rp': 'autogen'}],
+                                   'script': "stream|from().measurement('kapacitor')|cumulativeSum('num_tasks')|httpOut('out')"})
+        owner = wait_for('the task runs', lambda: next((m for m in members if m.running()), None))
+        standby, = (m for m in members if m is not owner)
+        wait_for('points after its checkpoint', lambda: (self.sum_at(owner) or 0) > 150)
+        before = self.sum_at(owner)
+        owner.kill()
+        wait_for('the task moves', standby.running, 30)
+        self.assertGreaterEqual(wait_for('it has a result', lambda: self.sum_at(standby)), before)
+
     def test_a_member_that_was_removed_refuses_the_clients_of_a_balancer(self):
         a, old = self.make(names=('serverA', 'serverB'))
         self.define('count', COUNT, 2)

@@ -20,7 +20,7 @@
 #include <stdatomic.h>
 
 /* The bytes of an entry are flags, database, policy, the time for lines without one, and the points. */
-enum { ORDER_PACKED = 1 /* else line protocol */, ORDER_OWN = 2, ORDER_LOOPED = 8 /* see struct kap_write */ };
+enum { ORDER_PACKED = 1 /* else line protocol */, ORDER_OWN = 2 /* see struct kap_write */ };
 enum { ORDER_BROUGHT = 16 }; /* see struct kap_entry_time */
 /* With this flag the entry has no points, and its time is the next run of a task: see kap_handover_change_is_due(). */
 enum { ORDER_CHANGE = 4 };

@@ -150,8 +150,8 @@ static struct kap_str without_repeated(struct kap_order *o, const struct order_i
     struct order_selection *s = &o->selection;
     struct kap_write w;
     struct kap_str unknown;
-    if (bytes.n == 0 || !order_read_write(bytes, &w) || w.body.n == 0 || (w.is_own && !w.is_looped))
-        return bytes; /* An input log does not have these. */
+    if (bytes.n == 0 || !order_read_write(bytes, &w) || w.body.n == 0)
+        return bytes;
     kap_lock(&o->lock);
     const bool has_new_reader = s->hash && s->readers != kap_engine_readers(o->opts.engine);
     kap_unlock(&o->lock);

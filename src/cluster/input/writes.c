@@ -48,10 +48,7 @@ bool order_read_write(struct kap_str bytes, struct kap_write *ret)
 {
     struct kap_reader in = { .in = bytes };
     const uint64_t flags = kap_get_u64(&in, "flags");
-    *ret = (struct kap_write){ .packed = flags & ORDER_PACKED,
-                               .is_own = flags & ORDER_OWN,
-                               .is_looped = flags & ORDER_LOOPED,
-                               .is_ordered = true };
+    *ret = (struct kap_write){ .packed = flags & ORDER_PACKED, .is_own = flags & ORDER_OWN, .is_ordered = true };
     ret->db = kap_get_bytes(&in, "database");
     ret->rp = kap_get_bytes(&in, "policy");
     ret->now_ns = kap_get_i64(&in, "time");
@@ -285,8 +282,8 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
     struct order_write *last = o->writes ? o->last_write : NULL;
     struct kap_write has;
     if (last && !last->client && !last->w.patience_ns && last->bytes.n + w->body.n < ENTRY_BYTES &&
-        order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own && has.is_looped == w->is_looped &&
-        kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
+        order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own &&
+        last->is_looped == w->is_looped && kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
         return last;
     struct kap_write head = *w;
     head.now_ns = kap_clock_wall(o->opts.clock);
@@ -294,7 +291,7 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
     last->w.is_data = !w->is_own;
     last->is_looped = w->is_looped;
     o->looped += w->is_looped;
-    put_head(&last->bytes, (w->is_own ? ORDER_OWN : 0) | (w->is_looped ? ORDER_LOOPED : 0), &head);
+    put_head(&last->bytes, w->is_own ? ORDER_OWN : 0, &head);
     add_write(o, last);
     return last;
 }

@@ -163,7 +163,7 @@ struct kap_write {
     size_t expected;          /* bytes of a body that is still being received; 0: not known */
     int64_t now_ns;           /* for lines without a time; 0: the clock's */
     bool is_own;              /* made by this server: no sign that data come */
-    bool is_looped;           /* then: by a task, so a task of another member may need it from the input log */
+    bool is_looped;           /* then: by a task, whose state must not move before the cluster has this write */
     bool remote_write;        /* the body is no line protocol, but one of Prometheus (base/data/remote_write.h) */
     bool packed;              /* the body is no line protocol, but points of another member (base/data/packed.h) */
     bool is_ordered;          /* for or from an entry of a cluster: see stream/engine/ordered.h */

@@ -382,7 +382,8 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
     in->at = (struct kap_entry_time){ 0 };
     in->began_ns = kap_clock_wall(e->clock);
     const bool is_read = atomic_load(&en->workers) != 0;
-    const bool is_unread_statistics = !is_read && w->is_own && !w->is_looped; /* They would keep an idle disk busy. */
+    /* They would keep an idle disk busy. A cluster orders them only for a task, and this member may be its standby. */
+    const bool is_unread_statistics = !is_read && w->is_own && !w->is_ordered;
     in->is_for_log = e->log.add && !is_unread_statistics;
     in->is_logged = in->is_for_log && e->log.wants(e->log.ctx);
     in->discard = !is_read && !in->is_logged && !w->is_ordered;

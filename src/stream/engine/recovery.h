@@ -23,7 +23,7 @@ struct kap_engine_log {
 };
 /* Before any input arrives. `latest_ns`: the time of the newest entry that the log has. */
 void kap_engine_set_log(struct kap_engine *e, const struct kap_engine_log *log, int64_t latest_ns);
-/* The server writes its statistics there. A log has them only while a task of its member reads them, so it is never complete. */
+/* The server writes its statistics there. A log has them only while there is a task for them, so it is never complete. */
 void kap_engine_expect_statistics(struct kap_engine *e, struct kap_str db, struct kap_str rp);
 
 struct kap_recovery *kap_recovery_new(struct kap_engine *e);
