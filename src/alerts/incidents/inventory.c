@@ -30,8 +30,8 @@ struct kap_inventory {
 static struct kap_str key_of(struct kap_buf *b, const struct kap_sym *tag, struct kap_str value)
 {
     kap_buf_reset(b);
-    kap_buf_addn(b, &tag->id, sizeof tag->id);
     kap_buf_add(b, value);
+    kap_buf_addn(b, &tag->id, sizeof tag->id);
     return kap_buf_str(b);
 }
 
