@@ -28,7 +28,8 @@ int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns)
     const struct kap_delivery_stats stats = kap_delivery_stats(a->delivery);
     check_outbox(a);
     b->is_at_risk = stats.at_risk >= (b->is_at_risk ? AT_RISK_MAX / 2 : AT_RISK_MAX);
-    const bool waits_for_period = kap_backlog_blocks(&b->backlog, stats.submitted, stats.backlog, now_ns);
+    const bool waits_for_period = kap_backlog_blocks(&b->backlog, stats.submitted, stats.backlog, stats.unconfirmed,
+                                                     now_ns);
     const bool blocks = !a->drained && !kap_stop_is_overdue() &&
                         (b->outbox_is_full || b->is_at_risk || waits_for_period);
     if (blocks != a->blocks_tasks) {

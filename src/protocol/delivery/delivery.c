@@ -412,6 +412,7 @@ struct kap_delivery_stats kap_delivery_stats(const struct kap_delivery *d)
         s.link_bytes += d->peers[i].link.waits;
     s.at_risk = d->view.n > 1 ? 0 : d->pending.nunstored;
     s.backlog = d->view.n < 2 ? 0 : s.pending + (d->view.role == LEADS ? 0 : s.proposals);
+    s.unconfirmed = d->view.role == LEADS ? d->log.last - d->lead.stable : s.proposals;
     s.busy = d->pending.under_way + (d->view.leaving && (!d->view.left || link_is_busy(d)));
     s.leads = d->view.role == LEADS;
     s.will_store = store_deadline(d) != INT64_MAX;

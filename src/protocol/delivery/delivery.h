@@ -310,10 +310,11 @@ size_t kap_delivery_view(const struct kap_delivery *d, struct kap_str *ret, size
 
 struct kap_delivery_stats {
     size_t pending, pending_bytes, proposals, records, states;
-    size_t at_risk;    /* on a member that is alone: pending events that are not on the disk */
-    size_t backlog;    /* with other members: the pending events, and on a follower its proposals too */
-    size_t link_bytes; /* not acknowledged by other members */
-    size_t busy;       /* deliveries in progress; while leaving: 0 when it has left */
+    size_t at_risk;     /* on a member that is alone: pending events that are not on the disk */
+    size_t backlog;     /* with other members: the pending events, and on a follower its proposals too */
+    size_t unconfirmed; /* events that this member has proposed; on the leader, entries that a follower lacks */
+    size_t link_bytes;  /* not acknowledged by other members */
+    size_t busy;        /* deliveries in progress; while leaving: 0 when it has left */
     bool leads;
     bool will_store; /* events, states or the position wait for store() */
     uint64_t view;   /* number of the view */

@@ -8,7 +8,7 @@ enum { RAISED_A_MS = 128 };
 
 struct storm {
     struct kap_backlog limit;
-    uint64_t raised, waiting;
+    uint64_t raised, waiting, unconfirmed;
     int64_t now_ns;
 };
 
@@ -17,7 +17,9 @@ static uint64_t run_a_second(struct storm *s, uint64_t delivered_a_ms)
 {
     const uint64_t before = s->raised;
     for (int ms = 0; ms < 1000; ms++, s->now_ns += KAP_MS) {
-        const uint64_t n = kap_backlog_blocks(&s->limit, s->raised, s->waiting, s->now_ns) ? 0 : RAISED_A_MS;
+        const uint64_t n = kap_backlog_blocks(&s->limit, s->raised, s->waiting, s->unconfirmed, s->now_ns)
+                               ? 0
+                               : RAISED_A_MS;
         s->raised += n;
         s->waiting += n;
         s->waiting -= KAP_MIN(s->waiting, delivered_a_ms);
@@ -49,12 +51,21 @@ TEST(a_backlog_shrinks_while_many_events_are_delivered)
     assert_in_range(run_a_second(&s, 18), 17000, 19000);
 }
 
+/* Nothing is delivered then, as when an endpoint is down. But each further event would delay the members' answers. */
+TEST(members_that_are_behind_leave_5000_events_a_second)
+{
+    struct storm s = { .unconfirmed = KAP_BACKLOG_MAX };
+    (void)run_a_second(&s, 0);
+    assert_int_equal(run_a_second(&s, 0), 5 * KAP_BACKLOG_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_fast_endpoint_limits_nothing),
         cmocka_unit_test(an_endpoint_that_is_down_leaves_20000_events_a_second),
         cmocka_unit_test(a_backlog_shrinks_while_many_events_are_delivered),
+        cmocka_unit_test(members_that_are_behind_leave_5000_events_a_second),
     };
     return RUN_TESTS(tests);
 }
