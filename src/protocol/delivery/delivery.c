@@ -549,7 +549,7 @@ void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_e
     const size_t n = KAP_MIN(nhandlers, KAP_COUNT(names));
     for (size_t i = 0; i < n; i++)
         names[i] = handler_name(d, handlers[i]);
-    struct pending *e = pending_new(d, ev, &report, index, names, n);
+    struct pending *e = pending_new(d, NULL, ev, &report, index, names, n);
     if (e)
         pending_is_stored(d, e);
 }

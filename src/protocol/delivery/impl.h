@@ -690,9 +690,10 @@ void pending_done(struct kap_delivery *d);
 bool pending_decode(struct kap_delivery *d, struct pending *e);           /* false: it cannot be read */
 void target_start(struct kap_delivery *d, struct target *t, uint64_t by); /* `by`: see struct target */
 void target_stop(struct kap_delivery *d, struct target *t);               /* it waits again */
-struct pending *pending_new(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
-                            uint64_t index, const char *const *handlers, size_t nhandlers);
-/* The same for an event that is certainly new, in its chain. */
+/* `c`: the chain of the event; NULL: it is looked up. */
+struct pending *pending_new(struct kap_delivery *d, struct chain *c, const struct kap_delivery_event *ev,
+                            const struct report *report, uint64_t index, const char *const *handlers, size_t nhandlers);
+/* The same for an event that is certainly new. */
 struct pending *pending_add(struct kap_delivery *d, struct chain *c, const struct kap_delivery_event *ev,
                             const struct report *report, uint64_t index, const char *const *handlers, size_t nhandlers);
 void pending_delivered(struct kap_delivery *d, struct pending *e, const char *handler, uint64_t index,

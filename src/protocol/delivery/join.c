@@ -164,7 +164,7 @@ static void take_event(struct kap_delivery *d, struct reader *r)
     const char *handlers[HANDLERS_MAX];
     const size_t n = get_handlers(d, r, handlers);
     if (!r->bad)
-        pending_new(d, &ev, &report, index, handlers, n);
+        pending_new(d, NULL, &ev, &report, index, handlers, n);
 }
 
 static void take_record(struct kap_delivery *d, struct reader *r)

@@ -546,7 +546,7 @@ static void accept_repetition(struct kap_delivery *d, struct chain *c, const str
     write_event(d, ev, &report, 0, 0);
     chain_changed(d, c, d->log.last, chain_latest(c));
     c->held_back = ev->held_back;
-    if (pending_new(d, ev, &report, d->log.last, d->named.v, d->named.n))
+    if (pending_new(d, c, ev, &report, d->log.last, d->named.v, d->named.n))
         add_due(&d->lead.due, c, d->log.last, d->now);
     d->stats.repeated += d->named.n > 0;
 }

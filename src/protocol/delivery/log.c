@@ -279,7 +279,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
         struct chain *c = chain_of(d, ev.topic, ev.id);
         chain_changed(d, c, index, chain_latest_at(c, ev.time_ns));
         c->held_back = ev.held_back;
-        pending_new(d, &ev, &report, index, handlers, n);
+        pending_new(d, c, &ev, &report, index, handlers, n);
         return;
     }
     struct source *s = source_of(d, ev.source);
@@ -296,7 +296,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
     ev.form = d->io.accept(d->io.ctx, &ev, &d->named);
     chain_changed(d, c, index, (struct latest){ ev.time_ns, report.at });
     c->held_back = ev.held_back;
-    pending_new(d, &ev, &report, index, handlers, n);
+    pending_new(d, c, &ev, &report, index, handlers, n);
     if (from == d->process)
         proposals_answered(d, s, serial);
     proposals_settle(d, s);

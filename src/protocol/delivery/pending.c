@@ -74,11 +74,11 @@ static void release_form(struct kap_delivery *d, struct pending *e)
     e->ev.form = NULL;
 }
 
-struct pending *pending_new(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
-                            uint64_t index, const char *const *handlers, size_t nhandlers)
+struct pending *pending_new(struct kap_delivery *d, struct chain *c, const struct kap_delivery_event *ev,
+                            const struct report *report, uint64_t index, const char *const *handlers, size_t nhandlers)
 {
     if (nhandlers > 0 && !pending_find(d, ev->key))
-        return pending_add(d, chain_of(d, ev->topic, ev->id), ev, report, index, handlers, nhandlers);
+        return pending_add(d, c ? c : chain_of(d, ev->topic, ev->id), ev, report, index, handlers, nhandlers);
     if (ev->form)
         d->io.release(d->io.ctx, ev->form);
     return NULL;
