@@ -657,14 +657,27 @@ static struct members_input_verdict kill_the_leader_of_selecting_members(uint64_
 
 static void each_partial_entry_has_a_whole_copy(void **state)
 {
-    int fetched = 0, unfetched = 0;
-    for (uint64_t seed = 1; seed <= seeds(20); seed++) {
-        const struct members_input_verdict v = kill_the_leader_of_selecting_members(seed);
-        fetched += v.fetched;
-        unfetched += v.unfetched;
+    for (uint64_t seed = 1; seed <= seeds(20); seed++)
+        assert_int_equal(kill_the_leader_of_selecting_members(seed).unfetched, 0);
+}
+
+/* Members 3 and 4 read different measurements. Member 3 leads next, and has only its own part of the entries that 4 lacks. */
+static void a_member_fetches_its_part_of_entries_that_the_new_leader_lacks(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(5); seed++) {
+        struct members *m = selecting_members(seed);
+        for (int i = 0; i < 2; i++) {
+            members_away(m, KILL, i, 2 * KAP_S);
+            members_run(m, 5 * KAP_S);
+        }
+        assert_int_equal(members_leader(m), 2);
+        members_stall(m, 2, 4, KAP_S);
+        members_run(m, 40 * KAP_MS); /* Later, another member would relay the entries. */
+        members_away(m, KILL, 2, 2 * KAP_S);
+        const struct members_input_verdict v = judge(m, "a selecting member leads next", 0);
+        assert_true(v.fetched > 0);
+        assert_int_equal(v.unfetched, 0);
     }
-    assert_true(fetched > 0);
-    assert_int_equal(unfetched, 0);
 }
 
 /* The last entries have reached only one of the two that are left. */
@@ -842,6 +855,7 @@ int main(int argc, char **argv)
         TEST(kept_and_sent_again),
         TEST(subscribed),
         TEST(each_partial_entry_has_a_whole_copy),
+        TEST(a_member_fetches_its_part_of_entries_that_the_new_leader_lacks),
         TEST(the_leader_and_all_full_members_are_killed),
         TEST(clocks_differ),
         TEST(a_full_reader_slows_the_writes),

@@ -143,6 +143,6 @@ struct members_verdict {
 struct members_verdict members_judge(struct members *m);
 struct kap_delivery_stats members_stats(const struct members *m, int member);
 uint64_t members_messages(const struct members *m); /* that the members have sent each other */
-void members_report(struct members *m); /* prints what went wrong, with the history */
+void members_report(struct members *m);             /* prints what went wrong, with the history */
 
 #endif

@@ -108,7 +108,7 @@ struct members {
     bool refuses, broken[MEMBERS_MAX][MEMBERS_MAX];
     int lost_percent[MEMBERS_MAX][MEMBERS_MAX];
     int64_t stalled_until[MEMBERS_MAX][MEMBERS_MAX]; /* a connection that has lost packets */
-    uint64_t messages; /* see members_messages() */
+    uint64_t messages;                               /* see members_messages() */
     int connection[MEMBERS_MAX][MEMBERS_MAX];        /* packets of an earlier connection never arrive */
     unsigned left;
     int64_t parted_at, whole_at;       /* the latest partition */

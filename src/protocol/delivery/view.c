@@ -110,8 +110,10 @@ size_t view_without(const struct kap_delivery *d, const char *id, struct view_me
 void view_remove(struct kap_delivery *d, const struct peer *p)
 {
     struct view_member members[KAP_MEMBERS_MAX];
-    if (view_has(d, p->contact.process))
-        view_append(d, members, view_without(d, p->id, members));
+    if (!view_has(d, p->contact.process))
+        return;
+    const size_t n = view_without(d, p->id, members);
+    view_append(d, members, n);
 }
 
 void view_leave(struct kap_delivery *d, const char *why)
