@@ -13,6 +13,7 @@
 #define GATHER_NS (50 * KAP_MS)    /* alerts that begin together are looked at together; longer if that takes long, */
 #define GATHER_MAX_NS \
     (250 * KAP_MS)              /* but a message about many alerts, which leaves after a second, names their place */
+#define PROBLEM_NS KAP_MS       /* the rest after each problem, as all members store it and read it again */
 #define COUNTED_NS (10 * KAP_S) /* how long the number of hosts of a task is used again */
 /* BUSY: the part of the time, 1 in 10, that the work may take. */
 enum { BUSY = 10, HOSTS_MAX = 200000, LEAST = 3 };
@@ -209,7 +210,8 @@ static struct kap_str locate(struct kap_locator *l, struct kap_problem *p, struc
     return kap_arena_str(arena, kap_buf_str(&packed));
 }
 
-static void locate_new(struct kap_locator *l)
+/* Returns the number of problems that it has located. */
+static size_t locate_new(struct kap_locator *l)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct found f = { .arena = arena };
@@ -227,6 +229,7 @@ static void locate_new(struct kap_locator *l)
         l->opts.found(l->opts.ctx, packed[i]);
     kap_free(f.v);
     forget_watched(l, false);
+    return n;
 }
 
 /* --- the timer --- */
@@ -237,12 +240,11 @@ static int64_t work(void *ctx)
     const int64_t begun_ns = kap_clock_mono(l->opts.clock);
     if (begun_ns < l->rests_until_ns)
         return l->rests_until_ns - begun_ns;
-    if (atomic_exchange(&l->is_wanted, false))
-        locate_new(l);
+    const int64_t located = atomic_exchange(&l->is_wanted, false) ? (int64_t)locate_new(l) : 0;
     if (until_survey(l) <= 0)
         survey(l);
     const int64_t ended_ns = kap_clock_mono(l->opts.clock);
-    l->rests_until_ns = ended_ns + KAP_MIN(BUSY * (ended_ns - begun_ns), GATHER_MAX_NS);
+    l->rests_until_ns = ended_ns + KAP_MIN(BUSY * (ended_ns - begun_ns) + located * PROBLEM_NS, GATHER_MAX_NS);
     return until_survey(l);
 }
 
