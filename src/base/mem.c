@@ -21,9 +21,16 @@ void *kap_alloc(size_t size)
     return must(malloc(size ? size : 1), size);
 }
 
+/* The calloc() of glibc does not use the thread's cache of free chunks, and takes a lock instead. */
 void *kap_calloc(size_t n, size_t size)
 {
-    return must(calloc(n ? n : 1, size ? size : 1), n * size);
+    enum { CACHED_MAX = 1024 };
+    size_t bytes;
+    if (__builtin_mul_overflow(n, size, &bytes) || bytes > CACHED_MAX)
+        return must(calloc(n, size), n * size);
+    void *p = kap_alloc(bytes);
+    explicit_bzero(p, bytes); /* The compiler would turn malloc() and memset() into calloc(). */
+    return p;
 }
 
 void *kap_realloc(void *p, size_t size)

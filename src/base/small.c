@@ -1,5 +1,6 @@
 #include "base/small.h"
 
+#include "base/expect.h"
 #include "base/mem.h"
 #include "base/lock.h"
 
@@ -156,6 +157,8 @@ static void *take_spot(struct page *p)
         p->free = s->next;
     else
         s = (struct spot *)(void *)((char *)(p + 1) + (size_t)p->fresh++ * p->size);
+    if (p->free)
+        kap_expect_change(p->free);
     p->used++;
     return s;
 }

@@ -111,6 +111,7 @@ static struct report next_report(struct kap_delivery *d, struct source *s, struc
 enum kap_status kap_delivery_submit(struct kap_delivery *d, const struct kap_delivery_event *given,
                                     struct kap_error *err)
 {
+    pending_expect(d, given);
     delivery_enter(d);
     struct kap_delivery_event ev = *given;
     if (d->stats.pending + d->stats.proposals >= d->config.max_pending) {

@@ -703,6 +703,8 @@ void pending_is_stored(struct kap_delivery *d, struct pending *e);
 struct target *target_find(const struct kap_delivery *d, struct kap_delivery_key key, const char *handler);
 struct pending *pending_find(const struct kap_delivery *d, struct kap_delivery_key key);
 void pending_drop(struct kap_delivery *d, struct pending *e); /* also from the disk */
+/* Prefetches where its source, key and chain are looked up, so that the processor waits for all of them at once. */
+void pending_expect(const struct kap_delivery *d, const struct kap_delivery_event *ev);
 /* NULL: there is none */
 struct chain *chain_find(const struct kap_delivery *d, struct kap_str topic, struct kap_str id);
 struct chain *chain_of(struct kap_delivery *d, struct kap_str topic, struct kap_str id);

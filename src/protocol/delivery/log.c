@@ -267,6 +267,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
     struct kap_delivery_event ev;
     struct report report;
     get_event(r, &ev, &report);
+    pending_expect(d, &ev);
     const uint64_t from = get_word(r), serial = get_number(r);
     const char *handlers[HANDLERS_MAX];
     const size_t n = get_handlers(d, r, handlers);
@@ -305,6 +306,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
 static void take_delivered(struct kap_delivery *d, struct reader *r, uint64_t index)
 {
     const struct kap_delivery_key key = get_key(r);
+    kap_table_expect(&d->pending.by_key, key.lo);
     const char *handler = handler_name(d, get_text(r));
     const uint64_t verdict = get_number(r);
     const int64_t wall_ns = (int64_t)get_word(r);

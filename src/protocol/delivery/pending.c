@@ -258,6 +258,13 @@ static struct chain *find(const struct kap_delivery *d, uint64_t hash, struct ka
     return NULL;
 }
 
+void pending_expect(const struct kap_delivery *d, const struct kap_delivery_event *ev)
+{
+    kap_table_expect(&d->sources.by_key, ev->source.lo);
+    kap_table_expect(&d->pending.by_key, ev->key.lo);
+    kap_table_expect(&d->pending.chains, chain_hash(ev->topic, ev->id));
+}
+
 struct chain *chain_find(const struct kap_delivery *d, struct kap_str topic, struct kap_str id)
 {
     return find(d, chain_hash(topic, id), topic, id);
