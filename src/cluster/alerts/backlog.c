@@ -3,6 +3,8 @@
 #include "base/mem.h"
 
 enum { FEWEST = KAP_BACKLOG_MAX / 4 };
+/* Tasks continue early, as their next events take a round trip between the members before they can be delivered. */
+enum { SHORT_AGAIN = KAP_BACKLOG_MAX / 8 * 7 };
 
 /* If many events have left the backlog in the last period, processors limit the rate and not an endpoint. Tasks then raise fewer
  * than are delivered, or the backlog and its cost would remain. So it is if the members are behind each other, although
@@ -24,6 +26,6 @@ bool kap_backlog_blocks(struct kap_backlog *b, uint64_t raised, uint64_t waiting
         b->raised = raised;
         b->waiting = waiting;
     }
-    b->is_long = waiting >= (b->is_long ? KAP_BACKLOG_MAX / 2 : KAP_BACKLOG_MAX);
+    b->is_long = waiting >= (b->is_long ? SHORT_AGAIN : KAP_BACKLOG_MAX);
     return b->is_long && raised - b->raised >= b->allowed;
 }
