@@ -495,6 +495,31 @@ static void a_held_backlog_comes_after_the_points_that_are_brought(void **state)
     }
 }
 
+/* A member that starts joins the leader that was suspended, so the one that has had the data meanwhile is in the smaller view. */
+static void a_backlog_waits_for_a_smaller_view_that_is_heard(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct members *m = fed(seed, 3, MEMBERS_SUBSCRIPTION);
+        const int leader = members_leader(m), survivor = (leader + 1) % 3, restarted = (leader + 2) % 3;
+        members_run(m, 3 * KAP_S);
+        members_kill(m, restarted);
+        members_run(m, 5 * KAP_S);
+        members_break(m, survivor, leader, true);
+        members_break(m, survivor, restarted, true);
+        for (int i = 0; i < 2; i++) /* After a single longer pause its connections would return at a random time. */
+            members_away(m, PAUSE, leader, 4500 * KAP_MS);
+        members_run(m, seed % 2 ? 0 : 1500 * KAP_MS); /* By then it has removed the survivor from its view. */
+        members_break(m, survivor, leader, false);
+        members_run(m, 100 * KAP_MS); /* The leader has just heard the other view, and has not given up its own yet. */
+        members_start(m, restarted);
+        members_run(m, 2 * KAP_S);
+        members_break(m, survivor, restarted, false);
+        members_run(m, 5 * KAP_S);
+        assert_int_equal(members_leader(m), leader);
+        judge(m, "a backlog and a smaller view", 0);
+    }
+}
+
 /* Two members do not reach each other, and all others reach both. */
 static void one_broken_connection(void **state)
 {
@@ -846,6 +871,7 @@ int main(int argc, char **argv)
         TEST(the_backlog_of_a_suspended_follower_comes_last),
         TEST(the_side_with_the_data_continues),
         TEST(a_held_backlog_comes_after_the_points_that_are_brought),
+        TEST(a_backlog_waits_for_a_smaller_view_that_is_heard),
         TEST(one_broken_connection),
         TEST(a_restarted_member_joins_through_a_third_one),
         TEST(all_are_killed_and_started_in_turn),

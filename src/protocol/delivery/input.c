@@ -159,6 +159,19 @@ static bool may_have_left(const struct kap_delivery *d, const struct peer *p)
     return d->view.role == LEADS && (has_later_view || p->contact.answered_at < d->input.unsure_at);
 }
 
+/* Whether a member of another view is heard, which will soon join with the points that it has had. A leader that was suspended
+ * may still have it in its own view. */
+static bool expects_points(const struct kap_delivery *d)
+{
+    bool found = false;
+    for (const struct peer *p = d->peers; p < d->peers + d->npeers && d->view.role == LEADS; p++) {
+        const struct status *s = &p->contact.status;
+        found |= p->listed && d->now - p->contact.heard_at < KAP_SILENCE_NS && s->role != OUTSIDE &&
+                 s->leader != d->process && s->number > d->view.leads_from && view_has(d, p->contact.process);
+    }
+    return found || view_awaits_rival(d);
+}
+
 /* A member that does not reach the others may have lost its network. Without their data its `deadman` nodes would raise
  * alerts, and afterwards its own data come late and in no order. */
 static void count_members(struct kap_delivery *d)
@@ -177,7 +190,9 @@ static void count_members(struct kap_delivery *d)
         missed += p->listed && d->now - KAP_MAX(p->input.found_at, p->listed_at) < KAP_CUT_OFF_NS && !is_with_us &&
                   !has_no_view;
     }
-    const bool is_unsure = missed >= with_us && has_rule(d, KAP_DELIVERY_LATE_DATA);
+    /* A member that starts may complete the majority, but it does not have the missing points. */
+    const bool lacks_points = missed >= with_us || (d->input.unsure_at && expects_points(d));
+    const bool is_unsure = lacks_points && has_rule(d, KAP_DELIVERY_LATE_DATA);
     if (d->input.unsure_at && !is_unsure && (!d->input.data_at || d->now - d->input.data_at < REACHED_NS)) {
         d->input.gathers_until = d->now + GATHER_NS;
         d->input.yields_until = d->now + BRING_NS;
