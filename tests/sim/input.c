@@ -520,6 +520,28 @@ static void a_backlog_waits_for_a_smaller_view_that_is_heard(void **state)
     }
 }
 
+/* The majority is complete a second before the leader hears the member that has had the data. */
+static void a_backlog_waits_for_a_member_that_is_heard_late(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(4); seed++) {
+        struct members *m = fed(seed, 3, MEMBERS_SUBSCRIPTION);
+        const int leader = members_leader(m), survivor = (leader + 1) % 3, restarted = (leader + 2) % 3;
+        members_run(m, 3 * KAP_S);
+        members_kill(m, restarted);
+        members_run(m, 5 * KAP_S);
+        members_break(m, survivor, leader, true);
+        members_break(m, survivor, restarted, true);
+        for (int i = 0; i < 2; i++)
+            members_away(m, PAUSE, leader, 4500 * KAP_MS);
+        members_start(m, restarted);
+        members_run(m, KAP_S);
+        members_break(m, survivor, leader, false);
+        members_break(m, survivor, restarted, false);
+        members_run(m, 7 * KAP_S);
+        judge(m, "a backlog and a member that is heard late", 0);
+    }
+}
+
 /* Two members do not reach each other, and all others reach both. */
 static void one_broken_connection(void **state)
 {
@@ -872,6 +894,7 @@ int main(int argc, char **argv)
         TEST(the_side_with_the_data_continues),
         TEST(a_held_backlog_comes_after_the_points_that_are_brought),
         TEST(a_backlog_waits_for_a_smaller_view_that_is_heard),
+        TEST(a_backlog_waits_for_a_member_that_is_heard_late),
         TEST(one_broken_connection),
         TEST(a_restarted_member_joins_through_a_third_one),
         TEST(all_are_killed_and_started_in_turn),

@@ -155,21 +155,8 @@ static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, 
 static bool may_have_left(const struct kap_delivery *d, const struct peer *p)
 {
     const struct status *s = &p->contact.status;
-    const bool has_later_view = s->role != OUTSIDE && s->leader != d->process && s->number > d->view.number;
+    const bool has_later_view = s->role != OUTSIDE && s->leader != d->process && s->number > d->view.leads_from;
     return d->view.role == LEADS && (has_later_view || p->contact.answered_at < d->input.unsure_at);
-}
-
-/* Whether a member of another view is heard, which will soon join with the points that it has had. A leader that was suspended
- * may still have it in its own view. */
-static bool expects_points(const struct kap_delivery *d)
-{
-    bool found = false;
-    for (const struct peer *p = d->peers; p < d->peers + d->npeers && d->view.role == LEADS; p++) {
-        const struct status *s = &p->contact.status;
-        found |= p->listed && d->now - p->contact.heard_at < KAP_SILENCE_NS && s->role != OUTSIDE &&
-                 s->leader != d->process && s->number > d->view.leads_from && view_has(d, p->contact.process);
-    }
-    return found || view_awaits_rival(d);
 }
 
 /* A member that does not reach the others may have lost its network. Without their data its `deadman` nodes would raise
@@ -190,8 +177,11 @@ static void count_members(struct kap_delivery *d)
         missed += p->listed && d->now - KAP_MAX(p->input.found_at, p->listed_at) < KAP_CUT_OFF_NS && !is_with_us &&
                   !has_no_view;
     }
-    /* A member that starts may complete the majority, but it does not have the missing points. */
-    const bool lacks_points = missed >= with_us || (d->input.unsure_at && expects_points(d));
+    /* A member that has just started or returned may complete the majority, while only the missed ones have the earlier points. */
+    if (missed >= with_us)
+        d->input.expects_until = d->now + REACHED_NS;
+    const bool lacks_points = missed >= with_us || (missed && d->input.unsure_at && d->view.role == LEADS &&
+                                                    d->now < d->input.expects_until);
     const bool is_unsure = lacks_points && has_rule(d, KAP_DELIVERY_LATE_DATA);
     if (d->input.unsure_at && !is_unsure && (!d->input.data_at || d->now - d->input.data_at < REACHED_NS)) {
         d->input.gathers_until = d->now + GATHER_NS;
