@@ -291,6 +291,15 @@ static void stopped_while_it_delivers_for_the_leader(struct members *m)
     members_run(m, 10 * KAP_S);
 }
 
+/* The new members have had no data, so the leader need not wait long for their views to end. */
+static void two_are_added(struct members *m)
+{
+    for (int i = 3; i < 5; i++) {
+        members_add(m, i);
+        members_run(m, 5 * KAP_S);
+    }
+}
+
 static void all_replaced(struct members *m)
 {
     for (int i = 0; i < 3; i++) {
@@ -701,6 +710,7 @@ static const struct scenario scenarios[] = {
     { "starts alone after a stop with pending events", starts_alone_after_a_stop_with_pending_events, 8 * KAP_S },
     { "delivers old events alone, and restarts", delivers_old_events_alone_and_restarts, 8 * KAP_S },
     { "killed before its position is stored", killed_before_its_position_is_stored, 20 * KAP_S },
+    { "two members are added", two_are_added, 200 * KAP_MS, .options = { .spares = 2 } },
     { "all members replaced", all_replaced, KAP_S, .options = { .spares = 3 } },
     { "a single server leaves as others are added", leaves_as_others_are_added, 2 * KAP_S,
       .options = { .members = 1, .spares = 2, .endpoint_ns = 400 * KAP_MS } },

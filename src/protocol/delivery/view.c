@@ -510,7 +510,9 @@ static bool has_better(struct kap_delivery *d)
     /* The last messages of a former leader that was killed may arrive late, all at once. One that runs sends further ones. */
     const bool may_be_dead = p->contact.status.number < d->view.number &&
                              p->contact.heard_at - d->view.better_at < SURE_NS / 2;
-    return !may_be_dead && d->now - d->view.better_at >= (d->pending.under_way ? FINISHED_NS : SURE_NS);
+    /* A new member that has had no data has nothing to give up, and the deliveries of the cluster wait until it has joined. */
+    const bool is_new = d->view.n == 1 && !d->input.fed && p->contact.status.fed;
+    return !may_be_dead && d->now - d->view.better_at >= (d->pending.under_way ? FINISHED_NS : is_new ? 0 : SURE_NS);
 }
 
 static void follow(struct kap_delivery *d)
