@@ -40,6 +40,16 @@ class Membership(unittest.TestCase):
         self.cluster.wait_alive()
         self.assertEqual(self.b.member_id, b)
 
+    @soak_only
+    def test_status_waits_for_a_member_that_was_just_added(self):
+        time.sleep(10)      # For this long after its own start, a member expects all others anyway.
+        for _ in range(40):
+            self.a.client('kapacitor-ctl', 'member', 'remove', self.c.member_id)
+            wait_for('it is alone', lambda: self.c.cluster()['state'] == 'uninitialized')
+            self.cluster.wait_alive([self.a, self.b])
+            self.a.client('kapacitor-ctl', 'member', 'add', self.c.rpc_address)
+            self.a.client('kapacitor-ctl', 'status')
+
     def test_a_member_returns_at_another_address(self):
         b, cluster_id = self.b.member_id, self.a.cluster()['cluster-id']
         self.b.kill()

@@ -4,6 +4,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "base/timeouts.h"
 #include "protocol/members/keyring.h"
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -196,7 +197,10 @@ static void report_gone(struct look *l, const struct kap_member_info *m, const c
 {
     const struct kap_cluster *c = l->c;
     const struct kap_swim_member *seen = kap_cluster_seen(c, m->id);
-    const bool begins = kap_clock_mono(c->opts.clock) < c->silent_at_ns; /* we have not met everybody yet */
+    const struct kap_cluster_link *link = kap_cluster_link_of(l->c, kap_str(m->id));
+    const int64_t now_ns = kap_clock_mono(c->opts.clock);
+    /* This member has just started, or the other one has just been added, so they may not have met yet. */
+    const bool begins = now_ns < c->silent_at_ns || (!seen && link && now_ns - link->down_ns < KAP_START_ABSENT_NS);
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     add_time(c, seen, &time);
     if (strcmp(status, "left") == 0)
