@@ -131,7 +131,7 @@ void expect_events(struct members *m, int point); /* of a point that was just ma
 /* A replica of the real tasks. `is_taken`: the state is from another replica. */
 struct tasks *tasks_new(struct node *n, struct kap_str state, bool is_taken);
 void tasks_free(struct tasks *t); /* NULL is fine */
-void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase);
+void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase, bool is_brought);
 struct kap_str tasks_state(struct tasks *t); /* valid until the simulation ends */
 
 /* ---- members_input.c ---- */

@@ -52,6 +52,7 @@ struct item {
     struct write *committed;
     int64_t position_ns;
     uint64_t selection; /* see struct kap_delivery_entry */
+    bool is_brought;
     size_t n;
     int points[];
 };
@@ -61,6 +62,7 @@ struct input {
         struct logged {
             int64_t position_ns;
             int point;
+            bool is_brought;
         } * log;
         size_t n, cap;
         struct replica checkpoint;
@@ -169,8 +171,9 @@ static void raise_event(struct node *n, int point, int32_t previous)
     *raised = (uint16_t)(point + 1);
 }
 
-static void count(struct node *n, int point, int64_t position_ns, enum kap_recovery_phase phase)
+static void count(struct node *n, const struct logged *l, enum kap_recovery_phase phase)
 {
+    const int point = l->point;
     struct members *m = n->m;
     struct replica *r = &n->input->run.replica;
     const struct point *p = &m->points[point];
@@ -188,7 +191,7 @@ static void count(struct node *n, int point, int64_t position_ns, enum kap_recov
     r->sources[p->source].next = (int16_t)KAP_MAX(r->sources[p->source].next, p->number + 1);
     r->sources[p->source].level = (int8_t)p->level;
     if (n->input->run.tasks)
-        tasks_feed(n->input->run.tasks, point, position_ns, phase);
+        tasks_feed(n->input->run.tasks, point, l->position_ns, phase, l->is_brought && phase == KAP_RECOVERY_NONE);
     else if (p->level != previous || m->options.repeats)
         raise_event(n, point, previous);
 }
@@ -210,7 +213,7 @@ static void save_checkpoint(struct node *n)
     in->run.checkpoint_at = now(n);
 }
 
-static void apply(struct node *n, const int *points, size_t npoints, int64_t position_ns)
+static void apply(struct node *n, const int *points, size_t npoints, int64_t position_ns, bool is_brought)
 {
     struct disk *disk = &n->input->disk;
     struct process *run = &n->input->run;
@@ -218,10 +221,10 @@ static void apply(struct node *n, const int *points, size_t npoints, int64_t pos
         if (!add(&run->known, points[i]) || (run->merge.has_former && has(&run->merge.former, points[i])))
             continue;
         KAP_GROW(disk->log, disk->cap, disk->n + 1);
-        disk->log[disk->n++] = (struct logged){ position_ns, points[i] };
+        disk->log[disk->n++] = (struct logged){ position_ns, points[i], is_brought };
         disk->last_ns = KAP_MAX(disk->last_ns, position_ns);
         if (!run->seeking.since)
-            count(n, points[i], position_ns, KAP_RECOVERY_NONE);
+            count(n, &disk->log[disk->n - 1], KAP_RECOVERY_NONE);
     }
     run->applied_ns = position_ns;
     if (now(n) - run->checkpoint_at >= CHECKPOINT_NS)
@@ -284,7 +287,7 @@ static void begin_replica(struct node *n, const struct replica *state, size_t fr
     in->run.seeking.since = 0;
     for (size_t i = from; i < in->disk.n; i++)
         if (in->disk.log[i].position_ns > after_ns)
-            count(n, in->disk.log[i].point, in->disk.log[i].position_ns, phase_of(in, i));
+            count(n, &in->disk.log[i], phase_of(in, i));
     save_checkpoint(n);
 }
 
@@ -349,7 +352,7 @@ static void propose(struct node *n, struct request *r, const int *points, size_t
     memcpy(w->points, points, npoints * sizeof *points);
     const struct kap_str bytes = kap_strn((const char *)w->points, npoints * sizeof *points);
     w->w = (struct kap_delivery_write){ .bytes = bytes,
-                                        .digest = kap_str_hash(bytes),
+                                        .digest = kap_str_hash(bytes) << 1 | !r, /* see on_entry() */
                                         .is_data = r,
                                         .is_brought = !r,
                                         .is_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
@@ -381,7 +384,7 @@ void input_write(struct node *n, struct request *r)
         propose(n, r, r->points, r->n);
         return;
     }
-    apply(n, r->points, r->n, KAP_MAX(wall(n), n->input->run.applied_ns + 1));
+    apply(n, r->points, r->n, KAP_MAX(wall(n), n->input->run.applied_ns + 1), false);
     writers_answer(r, true);
 }
 
@@ -409,7 +412,7 @@ static void take_input(struct node *n, const struct node *from, int64_t first_ns
                                      n->input->run.known.since_ns);
     for (const struct logged *l = theirs->disk.log; l < theirs->disk.log + theirs->disk.n; l++)
         if (l->position_ns > after_ns && l->position_ns < first_ns)
-            apply(n, &l->point, 1, l->position_ns);
+            apply(n, &l->point, 1, l->position_ns, false);
 }
 
 /* False: it waits for a member that is in step. */
@@ -489,7 +492,7 @@ static bool fetch(struct node *n, const struct item *item)
         n->m->seen.fetched++;
         for (const struct logged *l = there->disk.log; l < there->disk.log + there->disk.n; l++)
             if (l->position_ns == item->position_ns)
-                apply(n, &l->point, 1, l->position_ns);
+                apply(n, &l->point, 1, l->position_ns, false);
         return true;
     }
     n->m->seen.unfetched += !some_lag;
@@ -575,7 +578,11 @@ static void on_entry(void *node, const struct kap_delivery_entry *e)
         return;
     if (run->entry_ns && run->nitems >= STUCK_ENTRIES)
         drop_entries(n);
-    queue(run, &(struct item){ .kind = ENTRY, .position_ns = e->position_ns, .selection = e->selection }, e->bytes);
+    /* The bytes have only points, so the lowest bit of the digest tells whether these are brought. */
+    const struct item head = {
+        .kind = ENTRY, .position_ns = e->position_ns, .selection = e->selection, .is_brought = e->digest & 1
+    };
+    queue(run, &head, e->bytes);
     if (run->entry_ns)
         n->m->seen.queued = KAP_MAX(n->m->seen.queued, run->nitems);
 }
@@ -625,7 +632,7 @@ static bool process(struct node *n, const struct item *item)
         if (!run->merge.is_abandoned && !run->is_stopped && is_foreign(n, item) && !fetch(n, item))
             return false;
         if (!run->merge.is_abandoned)
-            apply(n, item->points, item->n, item->position_ns);
+            apply(n, item->points, item->n, item->position_ns, item->is_brought);
         run->busy_until = now(n) + run->entry_ns;
         run->nitems--;
         break;

@@ -161,7 +161,7 @@ void tasks_free(struct tasks *t)
     kap_free(t);
 }
 
-void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase)
+void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase, bool is_brought)
 {
     static const char *const measurements[] = { "cpu", "mem" };
     const struct point *p = &t->m->points[point];
@@ -171,6 +171,7 @@ void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recove
     t->point = point;
     t->position_ns = position_ns;
     kap_shard_set_recovery(kap_rig_shard(t->rig), phase, false);
+    kap_pin_entry(0, is_brought);
     for (size_t i = 0; i < KAP_COUNT(measurements); i++) {
         char line[64];
         snprintf(line, sizeof line, "%s,host=%d v=%d %" PRId64, measurements[i], p->source,
@@ -178,6 +179,7 @@ void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recove
         must(kap_rig_write(t->rig, "db", "rp", line, &err), &err);
     }
     must(kap_rig_settle(t->rig, &err), &err);
+    kap_pin_entry(0, false);
 }
 
 struct kap_str tasks_state(struct tasks *t)
@@ -193,7 +195,7 @@ void expect_events(struct members *m, int point)
 {
     const struct point *p = &m->points[point];
     if (m->script)
-        tasks_feed(m->script->undisturbed, point, SIM_EPOCH_NS + m->sim->now_ns, KAP_RECOVERY_NONE);
+        tasks_feed(m->script->undisturbed, point, SIM_EPOCH_NS + m->sim->now_ns, KAP_RECOVERY_NONE, false);
     else
         add_event(m, &(struct event){ .point = point,
                                       .source = p->source,

@@ -104,6 +104,12 @@ static void random_runs(void **state)
     assert_int_equal(failed, 0);
 }
 
+/* A member takes a state just before a partition. The first window that it judges has raised an event on the other side already. */
+static void a_window_that_is_brought_does_not_follow_its_own_event(void **state)
+{
+    assert_true(run(27200604, false));
+}
+
 /* The entries of its backlog are later than those of the other side's events, and its tasks read them after it has joined. */
 static void a_member_that_was_apart_repeats_no_alert_of_its_backlog(void **state)
 {
@@ -136,6 +142,7 @@ static void a_member_that_was_apart_repeats_no_alert_of_its_backlog(void **state
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(a_member_that_was_apart_repeats_no_alert_of_its_backlog),
+                                        cmocka_unit_test(a_window_that_is_brought_does_not_follow_its_own_event),
                                         cmocka_unit_test(random_runs) };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
