@@ -578,7 +578,7 @@ static void on_entry(void *node, const struct kap_delivery_entry *e)
         return;
     if (run->entry_ns && run->nitems >= STUCK_ENTRIES)
         drop_entries(n);
-    /* The bytes have only points, so the lowest bit of the digest tells whether these are brought. */
+    /* The lowest bit of the digest marks points that a member has added to the log when it joined. */
     const struct item head = {
         .kind = ENTRY, .position_ns = e->position_ns, .selection = e->selection, .is_brought = e->digest & 1
     };

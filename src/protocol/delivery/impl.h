@@ -401,7 +401,7 @@ struct input {
     int64_t fed_at;
     uint64_t fed_index;    /* the first entry that has this number */
     int64_t unsure_at;     /* since when it misses as many members as are with it; 0: it does not */
-    int64_t expects_until; /* a leader that misses fewer again stays unsure until then */
+    int64_t expects_until; /* a leader that has its majority again waits until then for the other members */
     int64_t data_at;       /* when the first data arrived after that; 0: none have */
     bool is_minority;      /* it misses more */
     int64_t gathers_until; /* the leader waits for older writes of the others */

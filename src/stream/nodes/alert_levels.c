@@ -304,7 +304,7 @@ static bool began_before(const struct kap_node *n, const struct state *s, const 
  * and the history would count it twice. */
 static bool is_ahead(const struct kap_node *n, const struct state *s, const struct latest *known, int64_t time_ns)
 {
-    /* The other side of a partition has judged a window that it brings, and has dated the event at any of its points. */
+    /* The other side of a partition has evaluated this window already. Its event may have the time of any point in it. */
     const bool is_judged = kap_points_are_brought() && s->batch.n && s->batch.points[0]->time_ns <= known->time_ns;
     if ((time_ns <= known->time_ns || is_judged) &&
         (kap_node_continues_replica(n) || (s->cfg->use_flapping && kap_node_has_replicas(n))))
