@@ -18,6 +18,7 @@ import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Failed, Member, Sink, duplicates, free_ports, soak_only, wait_for, wait_one_view, wait_settled  # noqa: E402
@@ -83,10 +84,14 @@ class Forwarding(unittest.TestCase):
     def copies(self, task):
         return sum(task in m.running() for m in self.members)
 
-    def sum_at(self, member, task='sum'):
+    def row_at(self, member, task='sum'):
         status, body = member.request('GET', f'/kapacitor/v1/tasks/{task}/out')
         series = json.loads(body)['series'] if status == 200 else None
-        return series[0]['values'][0][1] if series else None
+        return series[0]['values'][0] if series else None
+
+    def sum_at(self, member, task='sum'):
+        row = self.row_at(member, task)
+        return row[1] if row else None
 
     def stat(self, member, name):
         return member.stats('kapacitor_forwarding')[name]
@@ -111,10 +116,15 @@ class Forwarding(unittest.TestCase):
         owner = wait_for('the task runs', lambda: next((m for m in members if m.running()), None))
         standby, = (m for m in members if m is not owner)
         wait_for('points after its checkpoint', lambda: (self.sum_at(owner) or 0) > 150)
-        before = self.sum_at(owner)
+        until, before = self.row_at(owner)
         owner.kill()
         wait_for('the task moves', standby.running, 30)
-        self.assertGreaterEqual(wait_for('it has a result', lambda: self.sum_at(standby)), before)
+
+        def caught_up():
+            """The task shows earlier results while it replays the log."""
+            row = self.row_at(standby)
+            return row and datetime.fromisoformat(row[0]) > datetime.fromisoformat(until) and row
+        self.assertGreater(wait_for('it has a later result', caught_up)[1], before)
 
     def test_a_member_that_was_removed_refuses_the_clients_of_a_balancer(self):
         a, old = self.make(names=('serverA', 'serverB'))
