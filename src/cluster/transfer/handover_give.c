@@ -70,7 +70,8 @@ static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerC
         tell->presence = (uint32_t)has.presence;
         tell->fills = has.fills;
         tell->starts = has.starts;
-        if (h->tasks && has.presence == KAP_TASK_SEEKING)
+        /* The position is read from a file. Only a caller that seeks the task needs it, and that one names its graph. */
+        if (h->tasks && (has.presence == KAP_TASK_SEEKING || (has.presence == KAP_TASK_ABSENT && ask->graph)))
             tell->saved_ns = kap_tasks_saved_position(h->tasks, kap_pb_str(ask->id));
         answer->tasks[answer->n_tasks++] = tell;
     }

@@ -41,7 +41,7 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     kap_uuid donor;                /* "": none yet */
     bool has_next_donor;           /* a member that is in step is starting it */
     bool is_needless;              /* it is not placed here, and another member has a state that is as good */
-    bool yields;                   /* another member runs it, or is starting it */
+    bool yields;                   /* another member runs it, is starting it, or is about to seek it */
     bool awaits_fill;              /* another member reads its past, or does so first */
     int64_t awaited_ns;            /* when that was so for the last time; 0: never */
     struct kap_buf state;          /* taken from the donor */
@@ -117,7 +117,7 @@ static inline int64_t handover_now(const struct kap_handover *h)
 struct presence {
     enum kap_task_presence presence;
     bool fills, starts;       /* see struct kap_task_here */
-    int64_t saved_ns;         /* seeking: see kap_tasks_saved_position() */
+    int64_t saved_ns;         /* seeking or absent: see kap_tasks_saved_position() */
     int64_t state_ns;         /* see struct kap_handover */
     bool in_step;             /* both members have all input of one view */
     int64_t running_since_ns; /* see kap_handover_feed.first_position */
@@ -125,6 +125,20 @@ struct presence {
 
 /* The answer to a member that asks for this run and this graph of a task; 0 stands for any. */
 struct presence handover_presence(struct kap_task_here here, int64_t run_ns, uint64_t graph);
+
+struct contender { /* a member that may begin a task which none runs */
+    bool is_placed;
+    int64_t saved_ns;
+};
+enum handover_rank {
+    HANDOVER_UNDECIDED,  /* The placement does not decide between them. */
+    HANDOVER_GOES_FIRST, /* The other member gives way. */
+    HANDOVER_GIVES_WAY,  /* This member stops seeking. */
+    HANDOVER_WAITS,      /* The other member is about to seek, and has the newer checkpoint. */
+};
+/* What a member that seeks a task does about another member. */
+enum handover_rank handover_rank(struct contender own, struct contender other, enum kap_task_presence there);
+
 /* What a member has of some tasks: presences[i] for ids[i]. False: it did not answer. */
 bool handover_who(struct kap_handover *h, const char *member, struct seeker *const *tasks, size_t n, int64_t timeout_ns,
                   struct presence *presences);

@@ -327,15 +327,22 @@ static void note_known_outputs(struct seeker *s, int64_t running_since_ns)
         s->outputs_known_ns = running_since_ns;
 }
 
-struct contender { /* a member that seeks a task */
-    bool is_placed;
-    int64_t saved_ns;
-};
-
 /* A member begins a task that is not placed on it only if its checkpoint is newer than those of the others. */
 static bool gives_way(struct contender one, struct contender other)
 {
     return !one.is_placed && (other.saved_ns > one.saved_ns || (other.saved_ns == one.saved_ns && other.is_placed));
+}
+
+enum handover_rank handover_rank(struct contender own, struct contender other, enum kap_task_presence there)
+{
+    /* Members notice a failure at different times, so the other one may not know yet that the task is placed on it. */
+    if (there == KAP_TASK_ABSENT)
+        return other.is_placed && other.saved_ns > own.saved_ns ? HANDOVER_WAITS : HANDOVER_UNDECIDED;
+    if (there != KAP_TASK_SEEKING)
+        return HANDOVER_UNDECIDED;
+    return gives_way(own, other)   ? HANDOVER_GIVES_WAY
+           : gives_way(other, own) ? HANDOVER_GOES_FIRST
+                                   : HANDOVER_UNDECIDED;
 }
 
 static void compare_checkpoints(struct kap_handover *h, const struct kap_placement *p, struct seeker *s,
@@ -345,11 +352,13 @@ static void compare_checkpoints(struct kap_handover *h, const struct kap_placeme
     struct contender own = { .is_placed = kap_placement_runs(p, id, kap_str(h->opts.self)) };
     const struct contender other = { kap_placement_runs(p, id, kap_str(member)), there->saved_ns };
     s->is_needless |= !own.is_placed && (there->starts || there->fills || there->presence >= KAP_TASK_PRESENT);
-    if (there->presence != KAP_TASK_SEEKING || there->fills || (own.is_placed && other.is_placed))
+    if (there->fills || (there->presence != KAP_TASK_SEEKING && !there->saved_ns))
         return;
     own.saved_ns = kap_tasks_saved_position(h->tasks, id);
-    s->is_needless |= gives_way(own, other);
-    if (gives_way(other, own))
+    const enum handover_rank rank = handover_rank(own, other, there->presence);
+    s->yields |= rank == HANDOVER_WAITS;
+    s->is_needless |= rank == HANDOVER_GIVES_WAY;
+    if (rank == HANDOVER_GOES_FIRST)
         there->presence = KAP_TASK_ABSENT;
 }
 
