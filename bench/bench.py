@@ -7,6 +7,7 @@ million points and memory.  Standard library only; see README.md.
 """
 import argparse
 import datetime
+import functools
 import glob
 import hashlib
 import http.client
@@ -399,6 +400,7 @@ def tms(i, step_ms):
     return T0_MS + i * step_ms
 
 
+@functools.lru_cache(maxsize=4096)  # Thousands of alerts have the same time.
 def parse_time_ms(text):
     """RFC 3339 (any number of decimals, Z or offset) to epoch milliseconds."""
     body, off = text, 0
