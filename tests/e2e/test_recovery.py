@@ -96,6 +96,15 @@ class Recovery(unittest.TestCase):
         self.points(690, 701)  # a client sends its last write again
         self.expect_count(701)
 
+    def test_a_write_of_long_points_survives_a_crash_of_all(self):
+        """The write has more than 1 MiB."""
+        self.make(COUNT)
+        self.write([f'm v=1,line="{t:02500}" {t}' for t in range(1, 501)])
+        self.kill_all()
+        self.start_all()
+        self.points(501, 501)
+        self.expect_count(501)
+
     def test_a_task_that_is_changed_before_it_runs_again_gets_all_points(self):
         """The first member waits for the other one before it starts its tasks."""
         a, b = self.make(COUNT)
