@@ -134,6 +134,10 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
         kap_tasks_recall(t, def->id, fingerprint, &state, &changed);
     if (s->from.held.recovery)
         s->from.held.position_ns = kap_tasks_position(t, def, &s->from);
+    if (s->from.has_moved && def->type == KAP_TASK_STREAM && !kap_tasks_saved_position(t, def->id) &&
+        !kap_recovery_continues(s->from.held.recovery, s->from.held.position_ns))
+        kap_log(KAP_LOG_WARN, "task_store", "task continues without a checkpoint: it may have lost its state",
+                kap_kv_n("task", def->id));
     if (s->from.has_moved && def->type == KAP_TASK_BATCH)
         s->from.queried_ns = KAP_MAX(kap_tasks_position(t, def, &s->from),
                                      state.n ? 0 : kap_clock_wall(t->opt.clock) - UNSAVED_NS);

@@ -15,6 +15,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Failed, Feeder, Sink, identity, kill_together, wait_for, wait_one_view  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+NO_CHECKPOINT = 'task continues without a checkpoint'
 MOVE_SECONDS = 15  # KAP_MOVE_NS
 HOSTS = ('steady', 'before', 'during')
 DEADMAN = """stream|from().measurement('m').groupBy('host')|deadman(0.0, 1s).id('{{ index .Tags "host" }}').message('%s').post('%s')"""
@@ -52,6 +53,7 @@ class Failover(unittest.TestCase):
         survivor, *others = self.start(5, lambda task: 'stream|from()')
         kill_together(others)
         wait_for('the survivor runs all tasks', lambda: survivor.running() == self.tasks, MOVE_SECONDS, 0.25)
+        self.assertIn(NO_CHECKPOINT, survivor.log.read_text())
 
     def test_tasks_move_in_time_when_most_members_hang(self):
         survivor, *others = self.start(5, lambda task: 'stream|from()')
@@ -78,6 +80,7 @@ class Failover(unittest.TestCase):
             return {task: series[0]['values'][0][1] if series else 0 for task, series in rows.items()}
         wait_for('all tasks have the point', lambda: min(sums().values()) >= 2)
         self.assertEqual(sums(), dict.fromkeys(self.tasks, 3))
+        self.assertNotIn(NO_CHECKPOINT, left[0].log.read_text() + left[1].log.read_text())
 
     def check_deadman(self, disturb, redundancy=1):
         """Hosts fall silent around disturb(members, tasks). It returns the members that run, and leaves one task alone."""
