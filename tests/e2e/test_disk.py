@@ -3,6 +3,7 @@
 
 usage: test_disk.py DEBUG_BUILD      (as root, for a file system in memory)
 """
+import itertools
 import json
 import os
 import pathlib
@@ -12,7 +13,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_delivered, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
+from cluster import Cluster, Sink, kill_together, wait_delivered, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 FULL, WELL = 'nothing can be written to data_dir', 'data_dir can be written again'
@@ -224,6 +225,58 @@ class FullDisk(unittest.TestCase):
         self.assertEqual(member.request('GET', '/kapacitor/v1/tasks', None, cookie)[0], 200)
         self.assertEqual(member.request('POST', '/kapacitor/v1/logout', None, cookie)[0], 204)
         self.assertEqual(member.request('GET', '/kapacitor/v1/tasks', None, cookie)[0], 401)
+
+    def test_all_restart_and_continue_from_the_input_log_without_a_gap(self):
+        """The IDs of the members decide between equal states, so each member has the gap once."""
+        cluster = Cluster(BUILD, ('serverA', 'serverB'))
+        self.addCleanup(cluster.__exit__, None, None, None)
+        members, times = cluster.members, itertools.count(1)
+        disks = [Disk(self, member) for member in members]
+        cluster.start().join()
+        # The values count up, so the sum is the number of steps only if no point is missing or late.
+        script = """stream|from()|difference('v').as('d')|eval(lambda: "d" * "d").as('v')|cumulativeSum('v')|httpOut('out')"""
+        members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
+
+        def write():
+            n = next(times)
+            members[0].write(f'm v={n},padding="{"x" * 5000}" {n}', precision='s')
+            return n
+
+        def is_logged(member):
+            """Writes a point."""
+            before = member.stats('kapacitor_handover')['points_not_journaled']
+            write()
+            for m in members:
+                m.get('/input/schema')  # waits for the log
+            return member.stats('kapacitor_handover')['points_not_journaled'] == before
+
+        def total(member):
+            series = member.get('/tasks/t/out')['series']
+            return series[0]['values'][0][1] if series else 0
+
+        def await_task():
+            wait_for('the task runs', lambda: all('t' in m.running() for m in members), 30)
+
+        def crash():
+            """Returns when the members have the right sum, and have written their checkpoints."""
+            kill_together(members)
+            began_ns = time.time_ns()
+            for m in members:
+                m.start(wait=False)
+            await_task()
+            for file in (m.folder / 'data/checkpoints/t.checkpoint' for m in members):
+                wait_for('a new checkpoint', lambda f=file: f.exists() and f.stat().st_mtime_ns > began_ns)
+            steps = write() - 1
+            wait_for('the tasks have the point', lambda: all(total(m) >= steps for m in members))
+            self.assertEqual([total(m) for m in members], [steps, steps])
+        await_task()
+        self.assertTrue(is_logged(members[0]))
+        crash()
+        for member, disk in zip(members, disks, strict=True):
+            wait_for('the log leaves out a point', lambda m=member, d=disk: d.fill() or not is_logged(m))
+            disk.empty()
+            wait_for('the log continues', lambda m=member: is_logged(m))
+            crash()
 
     def test_one_of_three_members(self):
         """Whichever delivers: each alert arrives once, also when the one without room is killed."""

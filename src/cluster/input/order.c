@@ -344,7 +344,7 @@ enum kap_status kap_order_start(struct kap_order *o, struct kap_handover *handov
     o->handover = handover;
     kap_delivery_set_reader(o->delivery, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked,
                                                                         order_store_response, order_select_points, o });
-    kap_delivery_load_input(o->delivery, last_ns);
+    kap_delivery_load_input(o->delivery, kap_handover_logged_position(handover));
     order_recall_selection(o, peers, n, last_ns);
     set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNCOMMITTED_NS);
     o->runs = kap_thread_start(&o->thread, "cluster input", order_apply_all, o) == 0;

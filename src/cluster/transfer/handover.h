@@ -72,6 +72,9 @@ struct kap_handover *kap_handover_new(const struct kap_handover_options *options
 void kap_handover_attach(struct kap_handover *h, struct kap_tasks *tasks); /* before anything else is called */
 /* Before the first input arrives: from now on it is held back for the tasks that were registered. */
 void kap_handover_hold(struct kap_handover *h);
+/* Then: the position up to which the previous process has logged its input; 0: it has logged none. It ranks members that start
+ * together. These often have the same position, so a log with a gap counts as up to a second older. */
+int64_t kap_handover_logged_position(const struct kap_handover *h);
 /* The loop is about to run. Registered tasks wait for this. */
 enum kap_status kap_handover_start(struct kap_handover *h, struct kap_error *err);
 /* Nothing moves any more. Any thread but the loop's, while the loop runs. */

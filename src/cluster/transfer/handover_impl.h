@@ -86,6 +86,7 @@ struct kap_handover {
     struct seeker *seekers; /* the thread's, as are the next two */
     bool was_alone;         /* since it refuses clients */
     bool outlived;          /* others continued when this member was stopped before this start */
+    int64_t penalty_ns;     /* see kap_handover_logged_position() */
     /* The position up to which the previous process has had input. 0: it had none, or the tasks of this start have begun. */
     _Atomic int64_t state_ns;
     struct handover_selection selection;

@@ -8,6 +8,7 @@
 
 #define OUTLIVED KAP_STR("others-went-on") /* is there after a stop that others outlived */
 #define STOPPED KAP_STR("received-points") /* begins with the time of the last stop */
+#define GAP_NS KAP_S                       /* An input log that leaves out points does so for at least this long. */
 
 /* --- over a restart --- */
 
@@ -43,6 +44,24 @@ static bool take_note(struct kap_handover *h, struct kap_str name, struct kap_bu
     return is_there;
 }
 
+/* By how much the input log counts as older, if it has a gap after the checkpoint of a task. A start of all members looks like
+ * a gap in each log, so a later gap must weigh more than an earlier one. */
+static int64_t gap_penalty(struct kap_handover *h)
+{
+    const struct kap_input_log_stats log = kap_input_log_stats(h->opts.log);
+    const int64_t span_ns = kap_input_log_unsaved_span(h->opts.checkpoint_interval_ns);
+    const int64_t end_ns = KAP_MIN(log.was_complete_after_ns, log.last_ns), age_ns = log.last_ns - end_ns;
+    for (const struct seeker *s = h->seekers; s && age_ns < span_ns; s = s->next)
+        if (KAP_MAX(kap_tasks_saved_position(h->tasks, kap_str(s->id)), s->state_since_ns) < end_ns)
+            return (span_ns - age_ns) / (span_ns / GAP_NS);
+    return 0;
+}
+
+int64_t kap_handover_logged_position(const struct kap_handover *h)
+{
+    return h->opts.log ? kap_input_log_stats(h->opts.log).last_ns - h->penalty_ns : 0;
+}
+
 void handover_recall(struct kap_handover *h)
 {
     const struct kap_handover_options *o = &h->opts;
@@ -51,8 +70,8 @@ void handover_recall(struct kap_handover *h)
     h->outlived = take_note(h, OUTLIVED, &note);
     if (take_note(h, STOPPED, &note) && note.n >= sizeof stopped_ns)
         memcpy(&stopped_ns, note.p, sizeof stopped_ns);
-    const int64_t logged_ns = o->log ? kap_input_log_stats(o->log).last_ns : 0;
-    atomic_store(&h->state_ns, h->seekers ? KAP_MAX(stopped_ns, logged_ns) : 0);
+    h->penalty_ns = o->log && !stopped_ns ? gap_penalty(h) : 0;
+    atomic_store(&h->state_ns, h->seekers ? KAP_MAX(stopped_ns, kap_handover_logged_position(h)) : 0);
     struct kap_recovery *recovery = h->seekers ? kap_input_log_read_last(o->log, o->engine, o->checkpoint_interval_ns)
                                                : NULL;
     for (struct seeker *s = h->seekers; s; s = s->next) {

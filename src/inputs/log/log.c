@@ -393,6 +393,7 @@ static enum kap_status start(struct kap_input_log *log, const struct kap_input_l
     log->index = log->files.last_index;
     log->stats.last_ns = log->files.last_ns;
     log->stats.tick_ns = log->files.tick_ns;
+    log->stats.was_complete_after_ns = log->files.complete_after_ns;
     convert_old_journal(log);
     kap_input_log_flush(log);
     log->has_thread = kap_thread_start(&log->thread, "input log", write_entries, log) == 0;

@@ -61,6 +61,7 @@ struct kap_input_log_stats {
     /* It has all points of its cluster after this position, and their positions are their times of arrival. INT64_MAX: there is
      * no such position. */
     int64_t complete_after_ns;
+    int64_t was_complete_after_ns; /* the same at the end of the previous process; 0: it has left no entries */
 };
 struct kap_input_log_stats kap_input_log_stats(struct kap_input_log *log);
 /* Appends why points were left out in the last minute. False: none were. */
