@@ -122,6 +122,7 @@ static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to,
     struct transfer *t = transfer_new(&h->outgoing, ++h->last_transfer, to, id);
     if (t) {
         t->head = head;
+        t->until_ns = handover_now(h) + KEEP_TRANSFER_NS;
         kap_buf_done(&t->bytes);
         t->bytes = *bytes;
         *bytes = (struct kap_buf){ 0 };
