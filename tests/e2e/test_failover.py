@@ -71,6 +71,7 @@ class Failover(unittest.TestCase):
         self.await_placement(members, 2)
         wait_for('each task has a copy that will be left',
                  lambda: all(any((m.folder / f'data/checkpoints/{task}.checkpoint').exists() for m in left) for task in self.tasks))
+        warnings = [m.log.read_text().count(NO_CHECKPOINT) for m in left]  # A first start that is 2 s late warns too.
         kill_together(members[2:])
         self.await_placement(left, 2)
         left[0].write('m v=2')
@@ -80,7 +81,7 @@ class Failover(unittest.TestCase):
             return {task: series[0]['values'][0][1] if series else 0 for task, series in rows.items()}
         wait_for('all tasks have the point', lambda: min(sums().values()) >= 2)
         self.assertEqual(sums(), dict.fromkeys(self.tasks, 3))
-        self.assertNotIn(NO_CHECKPOINT, left[0].log.read_text() + left[1].log.read_text())
+        self.assertEqual([m.log.read_text().count(NO_CHECKPOINT) for m in left], warnings)
 
     def check_deadman(self, disturb, redundancy=1):
         """Hosts fall silent around disturb(members, tasks). It returns the members that run, and leaves one task alone."""
