@@ -565,12 +565,19 @@ static void hand_over(struct kap_delivery *d)
         d->view.left = true;
 }
 
+/* A suspended process hears nobody, so it gives the others time before it removes them. After a long suspension it gives them the
+ * whole timeout: they have continued without it, and alone it would repeat all that they have sent meanwhile. */
+static void resume(struct kap_delivery *d)
+{
+    const int64_t listens_ns = d->now - d->ticked_at > KAP_TAKEOVER_NS ? KAP_TAKEOVER_NS : 3 * KAP_HEARTBEAT_NS;
+    d->view.changed_at = KAP_MAX(d->view.changed_at, d->now - KAP_TAKEOVER_NS + listens_ns);
+    d->view.hears_from = d->view.changed_at;
+}
+
 void view_tick(struct kap_delivery *d)
 {
-    if (d->now - d->ticked_at > KAP_S) { /* the process was suspended: members of another view may deliver first */
-        d->view.changed_at = KAP_MAX(d->view.changed_at, d->now - KAP_TAKEOVER_NS + 3 * KAP_HEARTBEAT_NS);
-        d->view.hears_from = d->view.changed_at;
-    }
+    if (d->now - d->ticked_at > KAP_S)
+        resume(d);
     if (d->view.role != OUTSIDE && has_better(d)) {
         d->view.given_up_ns = d->now + d->input.ahead_ns;
         view_leave(d, "a larger view exists");
