@@ -83,6 +83,21 @@ class Failover(unittest.TestCase):
         self.assertEqual(sums(), dict.fromkeys(self.tasks, 3))
         self.assertEqual([m.log.read_text().count(NO_CHECKPOINT) for m in left], warnings)
 
+    def test_a_looped_point_does_not_wait_for_the_next_write(self):
+        """The survivor of two holds new input for a minute, and the ticks of the deadman are ahead of the looped point."""
+        sink = Sink()
+        self.addCleanup(sink.close)
+        scripts = {'t0': "stream|from()|kapacitorLoopback().database('looped').retentionPolicy('autogen')",
+                   't1': DEADMAN % ('silent', sink.url)}
+        survivor, leader = sorted(self.start(2, scripts.get, 2, tasks=2), key=lambda m: m.stats('kapacitor_alerts')['leads'])
+        leader.post('/tasks', {'id': 'reader', 'dbrps': [{'db': 'looped', 'rp': 'autogen'}], 'status': 'enabled', 'script':
+                               f"stream|from()|alert().message('looped').crit(lambda: \"v\" > 0).post('{sink.url}')"})
+        wait_for('both run it', lambda: all('reader' in m.running() for m in (survivor, leader)))
+        self.addCleanup(leader.kill)
+        leader.kill(signal.SIGSTOP)
+        survivor.write('m,host=a v=1')
+        wait_for('the alert', lambda: any(d.event['message'] == 'looped' for d in sink.all()), MOVE_SECONDS)
+
     def check_deadman(self, disturb, redundancy=1):
         """Hosts fall silent around disturb(members, tasks). It returns the members that run, and leaves one task alone."""
         sink, hosts = Sink(), set(HOSTS)

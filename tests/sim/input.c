@@ -420,6 +420,30 @@ static void a_write_does_not_wait_for_the_next_one(void **state)
     }
 }
 
+/* No client writes, so the leader holds its input for a minute. A later clock would make a `deadman` alert. */
+static void a_looped_write_passes_a_held_tick(void **state)
+{
+    struct members *m = cluster_of(1, 2, MEMBERS_SUBSCRIPTION);
+    const int leader = members_leader(m);
+    members_feed(m, 1, 100 * KAP_MS, KAP_S);
+    members_run(m, 2 * KAP_S);
+    members_partition(m, 1U << leader);
+    members_run(m, 2 * KAP_S);
+    const struct members_latest_entry before = members_latest_entry(m, leader);
+    members_tick(m, leader, false);
+    members_run(m, 3 * KAP_S);
+    members_tick(m, leader, true);
+    members_run(m, 100 * KAP_MS);
+    const struct members_latest_entry looped = members_latest_entry(m, leader);
+    assert_true(looped.position_ns > before.position_ns);
+    assert_int_equal(looped.clock_ns, before.clock_ns);
+    members_partition(m, 0);
+    members_run(m, 10 * KAP_S);
+    assert_true(members_are_united(m));
+    assert_true(members_latest_entry(m, leader).clock_ns > before.clock_ns);
+    members_free(m);
+}
+
 /* Data from before a suspension do not show that the member has its network now. The other one has had the backlog long ago. */
 static void a_suspended_member_holds_its_backlog(void **state)
 {
@@ -434,6 +458,30 @@ static void a_suspended_member_holds_its_backlog(void **state)
         assert_int_equal(members_stats(m, member).counted, accepted);
         members_partition(m, 0);
         judge(m, "a suspended member holds its backlog", 0);
+    }
+}
+
+/* The others have sent the events of the backlog that its client repeats. Its connections return 6 s after the suspension. */
+static void a_member_that_resumes_without_connections_repeats_nothing(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        const struct members_options o = { .members = seed <= 2 ? 3 : 5, .feed = MEMBERS_TELEGRAF, .flush_ns = KAP_S };
+        struct members *m = members_new(seed, &o);
+        members_run(m, 8 * KAP_S);
+        members_feed(m, SOURCES, KAP_S, KAP_HOUR);
+        const int member = (members_leader(m) + (int)seed % 2) % 3;
+        members_run(m, 3 * KAP_S);
+        members_partition(m, 1U << member);
+        members_deafen(m, member, true);
+        members_away(m, PAUSE, member, 7 * KAP_S);
+        const int repeated = members_judge(m).repeated;
+        members_run(m, 1600 * KAP_MS);
+        members_deafen(m, member, false);
+        members_run(m, 4400 * KAP_MS);
+        members_partition(m, 0);
+        members_run(m, 5 * KAP_S);
+        assert_int_equal(members_judge(m).repeated, repeated);
+        judge(m, "a member resumes without connections", 0);
     }
 }
 
@@ -889,7 +937,9 @@ int main(int argc, char **argv)
         TEST(late_writes_of_a_former_follower_are_not_appended),
         TEST(the_leader_is_cut_off_while_a_third_member_returns),
         TEST(a_write_does_not_wait_for_the_next_one),
+        TEST(a_looped_write_passes_a_held_tick),
         TEST(a_suspended_member_holds_its_backlog),
+        TEST(a_member_that_resumes_without_connections_repeats_nothing),
         TEST(the_backlog_of_a_suspended_follower_comes_last),
         TEST(the_side_with_the_data_continues),
         TEST(a_held_backlog_comes_after_the_points_that_are_brought),

@@ -59,6 +59,7 @@ struct kap_random *members_random(struct members *m);
 void members_feed(struct members *m, int sources, int64_t every_ns, int64_t for_ns);
 void members_end_feed(struct members *m);      /* no more points are made */
 void members_fill(struct members *m, int ids); /* each ID gets one event, within as many milliseconds */
+void members_tick(struct members *m, int member, bool is_looped); /* It proposes a write without points. */
 void members_run(struct members *m, int64_t for_ns);
 
 /* ---- faults ---- */
@@ -107,6 +108,11 @@ int members_views(const struct members *m);                   /* the number of m
 int members_leader(const struct members *m);                  /* of the largest view; -1: none */
 
 /* ---- results ---- */
+struct members_latest_entry {
+    int64_t position_ns, clock_ns;
+};
+struct members_latest_entry members_latest_entry(const struct members *m, int member);
+
 struct members_input_verdict {
     int points;
     int missing;  /* committed, but not in the replica of a member of the final view; or never committed */

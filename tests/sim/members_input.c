@@ -364,6 +364,18 @@ static void propose(struct node *n, struct request *r, const int *points, size_t
     kap_delivery_propose(n->core, &w->w);
 }
 
+void members_tick(struct members *m, int member, bool is_looped)
+{
+    struct node *n = &m->nodes[member];
+    struct write *w = KAP_NEW(struct write);
+    w->w = (struct kap_delivery_write){ .bytes = KAP_STR(""),
+                                        .digest = kap_random_u64(&m->random) << 1,
+                                        .is_looped = is_looped };
+    w->next = n->input->run.writes;
+    n->input->run.writes = w;
+    kap_delivery_propose(n->core, &w->w);
+}
+
 static void answer(struct node *n, struct write *w, bool is_committed)
 {
     struct write **at = &n->input->run.writes;
@@ -372,7 +384,7 @@ static void answer(struct node *n, struct write *w, bool is_committed)
     *at = w->next;
     if (w->request)
         writers_answer(w->request, is_committed);
-    else
+    else if (w->w.is_brought)
         n->input->run.merge.unanswered--;
     kap_free(w);
 }
@@ -780,6 +792,12 @@ void members_slow_reader(struct members *m, int member, int64_t entry_ns)
     sim_trace(m->sim, "member %d takes %lld ms for an entry", member, (long long)(entry_ns / KAP_MS));
     m->nodes[member].input->run.entry_ns = entry_ns;
     m->nodes[member].input->run.busy_until = 0;
+}
+
+struct members_latest_entry members_latest_entry(const struct members *m, int member)
+{
+    const struct process *run = &m->nodes[member].input->run;
+    return (struct members_latest_entry){ run->latest.position_ns, run->latest.clock_ns };
 }
 
 size_t members_logged(const struct members *m, int member)

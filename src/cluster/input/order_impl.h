@@ -37,7 +37,6 @@ struct order_write {
     struct kap_buf bytes;
     struct order_client *client; /* NULL: there is none */
     struct order_write *next;    /* on the way to the loop */
-    bool is_looped;
 };
 
 struct order_item { /* for the thread that reads the entries */

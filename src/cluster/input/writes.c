@@ -77,7 +77,7 @@ void order_answer(struct kap_order *o, struct order_write *w, bool is_committed)
         o->wants_tick = false;
     kap_lock(&o->lock);
     o->write_bytes -= w->bytes.n;
-    o->looped_answered += w->is_looped;
+    o->looped_answered += w->w.is_looped;
     pthread_cond_broadcast(&o->has_room);
     kap_unlock(&o->lock);
     write_free(w);
@@ -283,13 +283,13 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
     struct kap_write has;
     if (last && !last->client && !last->w.patience_ns && last->bytes.n + w->body.n < ENTRY_BYTES &&
         order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own &&
-        last->is_looped == w->is_looped && kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
+        last->w.is_looped == w->is_looped && kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
         return last;
     struct kap_write head = *w;
     head.now_ns = kap_clock_wall(o->opts.clock);
     last = KAP_NEW(struct order_write);
     last->w.is_data = !w->is_own;
-    last->is_looped = w->is_looped;
+    last->w.is_looped = w->is_looped;
     o->looped += w->is_looped;
     put_head(&last->bytes, w->is_own ? ORDER_OWN : 0, &head);
     add_write(o, last);

@@ -233,12 +233,17 @@ bool input_has_network(const struct kap_delivery *d)
     return d->input.data_at && d->now - d->input.data_at >= REACHED_NS;
 }
 
+static bool holds_input(const struct kap_delivery *d)
+{
+    return d->input.unsure_at && !input_has_network(d);
+}
+
 /* A write from before the members were missed does not wait for further data, as its client may send none for a long time. If this
- * member had led then, it would have appended the write at once. */
+ * member had led then, it would have appended the write at once. The same applies to the points that tasks loop back. */
 static bool has_early_data(const struct kap_delivery *d)
 {
     for (const struct kap_delivery_write *w = d->input.unlogged; w && w->is_early; w = w->next)
-        if (counts_as_data(d, w))
+        if (counts_as_data(d, w) || w->is_looped)
             return true;
     return false;
 }
@@ -246,7 +251,7 @@ static bool has_early_data(const struct kap_delivery *d)
 static bool may_append(const struct kap_delivery *d)
 {
     const bool hands_over = d->view.leaving && d->view.n > 1;
-    return (!d->input.unsure_at || input_has_network(d) || has_early_data(d)) && !hands_over && !d->view.better_at &&
+    return (!holds_input(d) || has_early_data(d)) && !hands_over && !d->view.better_at &&
            d->now >= KAP_MAX(d->input.gathers_until, d->listens_until) && !is_any_full(d);
 }
 
@@ -461,21 +466,42 @@ static void add_last(struct kap_delivery *d, struct kap_delivery_write *w)
         d->input.unsent = w;
 }
 
-/* It goes behind those that were brought before, and in front of the others that the log lacks. None of them was sent. */
-static void add_brought(struct kap_delivery *d, struct kap_delivery_write *w)
+static void insert(struct kap_delivery *d, struct kap_delivery_write **at, struct kap_delivery_write *w)
 {
-    struct kap_delivery_write *before = KAP_STEAL(d->input.last_brought), **at = &d->input.first;
-    if (before && !before->index)
-        at = &before->next;
-    else
-        while (*at != d->input.unlogged)
-            at = &(*at)->next;
     w->next = *at;
-    *at = d->input.last_brought = w;
+    *at = w;
     if (!w->next)
         d->input.last = w;
     if (d->input.unlogged == w->next)
         d->input.unlogged = d->input.unsent = w;
+}
+
+static struct kap_delivery_write **place_of_unlogged(struct kap_delivery *d)
+{
+    struct kap_delivery_write **at = &d->input.first;
+    while (*at != d->input.unlogged)
+        at = &(*at)->next;
+    return at;
+}
+
+/* It goes behind those that were brought before, and in front of the others that the log lacks. None of them was sent. */
+static void add_brought(struct kap_delivery *d, struct kap_delivery_write *w)
+{
+    struct kap_delivery_write *before = d->input.last_brought;
+    insert(d, before && !before->index ? &before->next : place_of_unlogged(d), w);
+    d->input.last_brought = w;
+}
+
+/* A looped write belongs to an entry that the log has, so it passes the writes that a leader holds. It gets the time of the latest
+ * entry, as the time of the tasks must stand still. */
+static void add_looped(struct kap_delivery *d, struct kap_delivery_write *w)
+{
+    struct kap_delivery_write **at = place_of_unlogged(d);
+    while (*at && (*at)->is_early)
+        at = &(*at)->next;
+    w->is_early = true;
+    w->arrived_at = d->input.clock_ns - d->input.ahead_ns;
+    insert(d, at, w);
 }
 
 void input_note_apart(struct kap_delivery *d)
@@ -503,12 +529,14 @@ void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w)
     delivery_input(d);
     w->arrived_at = d->now;
     w->index = 0;
-    if (w->is_brought && d->now < d->input.holds_until)
-        add_brought(d, w);
-    else
-        add_last(d, w);
     count_members(d);
     w->is_early = !d->input.unsure_at;
+    if (w->is_brought && d->now < d->input.holds_until)
+        add_brought(d, w);
+    else if (w->is_looped && d->view.role == LEADS && holds_input(d))
+        add_looped(d, w);
+    else
+        add_last(d, w);
     if (counts_as_data(d, w))
         note_data(d);
     if (view_leader(d)) /* A write that the log has already is not sent, but needs to hear of its commit. */

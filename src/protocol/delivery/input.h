@@ -15,6 +15,7 @@ struct kap_delivery_write { /* belongs to the driver, which keeps it until it is
     bool is_data;     /* it has come from outside, which shows that this member has a network */
     bool is_balanced; /* its client can use another member, so a minority refuses it */
     bool is_brought;  /* its points are from the former view of this member: see kap_delivery_brought_all() */
+    bool is_looped;   /* a task has made its points from those of an earlier entry */
     int64_t patience_ns; /* it is refused if it is not committed in this time; 0: never */
 
     struct kap_delivery_write *next; /* This and the rest belong to the protocol. */
