@@ -128,53 +128,58 @@ static void http(void *ctx, const struct kap_http_request *req, struct kap_http_
     kap_engine_pause(false);
 }
 
+/* The code of a request's result has the status in its lowest bits, and a digest of the request's body above them. */
+#define STATUS_MASK INT64_C(0xffff)
+
 struct request {
     const struct kap_http_request *req;
     struct kap_http_reply *reply;
     struct kap_arena *arena;
+    int64_t digest;
+    bool was_sent;
 };
 
 static bool make_request(void *ctx, struct kap_once_result *ret)
 {
-    const struct request *r = ctx;
+    struct request *r = ctx;
     kap_http_client_request(r->req, r->reply, r->arena);
+    r->was_sent = true;
     if (ret)
-        ret->code = r->reply->status;
+        ret->code = r->digest | (r->reply->status & STATUS_MASK);
     return r->reply->status ||
            !kap_stop_is_overdue(); /* Another replica makes a request that the stop has cancelled. */
 }
 
-static void name_request(struct kap_str name, const struct kap_http_request *req, struct kap_buf *out)
-{
-    const uint64_t body = kap_str_hash(req->body);
-    kap_buf_add(out, name);
-    kap_buf_addc(out, '\0');
-    kap_buf_add(out, req->url);
-    kap_buf_addn(out, &body, sizeof body);
-}
-
-static void http_once(void *ctx, struct kap_str task, struct kap_str name, uint64_t caller,
-                      const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+/* The name of a request lacks the body, so that a task which has lost state still finds the responses to its requests. Requests with
+ * equal names are numbered, and a node that has just started begins at 0. So it skips the numbers that were used for other bodies. */
+static void http_once(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
+                      struct kap_http_reply *ret, struct kap_arena *arena)
 {
     const struct kap_daemon_services *s = ctx;
-    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct kap_once_result result = { 0 };
-    struct request r = { req, ret, arena };
-    name_request(name, req, &whole);
-    const struct kap_once_work work = { .task = task,
-                                        .name = kap_buf_str(&whole),
+    struct request r = { req, ret, arena, .digest = (int64_t)(kap_str_hash(req->body) >> 17) << 16 };
+    kap_buf_add(&name, origin->name);
+    kap_buf_addc(&name, '\0');
+    kap_buf_add(&name, req->url);
+    const struct kap_once_work work = { .task = origin->task,
+                                        .name = kap_buf_str(&name),
                                         .most_ns = (req->timeout_ns ? req->timeout_ns : KAP_HTTP_TIMEOUT_NS) +
                                                    REQUEST_MARGIN_NS,
                                         .cancel = &kap_stop_overdue,
                                         .run = make_request,
                                         .ctx = &r,
-                                        .caller = caller };
+                                        .caller = origin->caller };
+    bool is_known;
     ask_outside(s);
-    if (s->once.run(s->once.ctx, &work, &result) == KAP_ONCE_KNOWN)
-        *ret = (struct kap_http_reply){ .status = (int)result.code,
+    do {
+        is_known = s->once.run(s->once.ctx, &work, &result) == KAP_ONCE_KNOWN;
+        kap_buf_done(&result.data);
+    } while (is_known && (result.code & ~STATUS_MASK) != r.digest && !origin->may_differ && !r.was_sent);
+    if (is_known)
+        *ret = (struct kap_http_reply){ .status = (int)(result.code & STATUS_MASK),
                                         .body = KAP_STR("the log of another member has the response"),
                                         .error = "another member got no response" };
-    kap_buf_done(&result.data);
     kap_engine_pause(false);
 }
 

@@ -13,7 +13,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, soak_only, wait_for, wait_one_view, wait_probes  # noqa: E402
+from cluster import Cluster, Sink, kill_together, soak_only, wait_for, wait_one_view, wait_probes  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -134,6 +134,43 @@ class Once(unittest.TestCase):
                 self.members[n // 50].kill()
         wait_for('all are posted', lambda: set(self.posted(sink)) == set(range(1, 151)), 20)
         self.assertLessEqual(len(sink.all()), 152, 'only what was on its way comes again')
+
+    def test_rows_of_one_series_and_time_are_posted_once_while_members_restart(self):
+        self.make()
+        sink = self.sink()
+        self.define(f"stream|from()|httpPost('{sink.url}')")
+        for n, member in enumerate(self.members):
+            member.write(f'm v={2 * n} 1\nm v={2 * n + 1} 1\n', 'd', 'r', 's')
+            wait_for('the requests', lambda n=n: len(sink.all()) >= 2 * n + 2)
+            member.stop()
+            member.start()
+            wait_for('all run it', lambda: all('task' in m.running() for m in self.members))
+        self.members[0].write('m v=6 1\n', 'd', 'r', 's')
+        wait_for('the last request', lambda: 6 in self.posted(sink))
+        self.assertEqual(self.posted(sink), list(range(7)))
+
+    @soak_only
+    def test_a_task_that_loses_its_state_repeats_no_request(self):
+        """The survivor has no checkpoint, and replays 31 s of its input log. So its sums differ from those that were posted."""
+        cluster = Cluster(BUILD, config='[task]\n  snapshot-interval = "1s"\n')
+        self.addCleanup(cluster.__exit__, None, None, None)
+        for member in cluster.members:
+            member.set_task_redundancy(1)
+        wait_one_view(cluster.start().join().members)
+        sink, first = self.sink(), cluster.members[0]
+        first.post('/tasks', {'id': 'task', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
+                              f"stream|from()|cumulativeSum('v').as('v')|httpPost('{sink.url}')"})
+        for n in range(1, 71):
+            first.write(f'm v=1 {n}\n', 'd', 'r', 's')
+            time.sleep(0.5)
+        wait_for('the requests', lambda: len(sink.all()) == 70)
+        survivor, = (m for m in cluster.members if not (m.folder / 'data/checkpoints/task.checkpoint').exists())
+        kill_together([m for m in cluster.members if m is not survivor])
+        survivor.write('m v=1 71\n', 'd', 'r', 's')
+        survivor.write('m v=1000 72\n', 'd', 'r', 's')
+        wait_for('the last request', lambda: self.posted(sink)[-1] > 1000, 30)
+        self.assertLess(self.posted(sink)[-1], 1071, 'the task has lost state')
+        self.assertEqual(len(sink.all()), 72)
 
     def test_a_request_in_progress_is_not_repeated_when_the_leader_is_killed(self):
         """The task runs on the two followers only, so one of them makes the request."""

@@ -157,9 +157,14 @@ int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_h
     return KAP_MAX(held->complete_after_ns, r->ndropped ? r->v[0].time_ns : r->after_ns);
 }
 
+static bool has_all_after(const struct kap_recovery *r, int64_t position_ns)
+{
+    return !r->ndropped && position_ns >= r->after_ns;
+}
+
 bool kap_recovery_continues(const struct kap_recovery *r, int64_t position_ns)
 {
-    return r && r->has_moved && !r->ndropped && position_ns && position_ns >= r->after_ns;
+    return r && r->has_moved && position_ns && has_all_after(r, position_ns);
 }
 
 int64_t kap_recovery_position(const struct kap_recovery *r)
@@ -327,6 +332,7 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
     const struct kap_recovery *r = held->recovery;
     KAP_AUTO_FREE uint8_t *by_id = KAP_ARRAY(uint8_t, (size_t)r->last_series_id + 1);
     const int64_t after_ns = KAP_MAX(held->position_ns, held->read ? kap_clock_wall(w->engine->clock) - READ_NS : 0);
+    t->shard->has_gap = !has_all_after(r, held->position_ns);
     for (size_t k = 0; k < r->n; k++) {
         const struct record *record = &r->v[k];
         if (record->time_ns <= after_ns || !reads_database(t, record))

@@ -143,8 +143,8 @@ static struct kap_str checked_url(const struct state *s, struct kap_str url, con
     return kap_from_data_url(url, s->url_pattern, values, n, s->arena);
 }
 
-static void request(struct kap_node *n, struct state *s, const struct kap_http_request *req, int64_t time_ns,
-                    struct kap_http_reply *ret)
+static void request(struct kap_node *n, struct state *s, const struct kap_http_request *req, const struct kap_row *row,
+                    int64_t time_ns, struct kap_http_reply *ret)
 {
     const struct kap_services *services = kap_node_services(n);
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -152,8 +152,11 @@ static void request(struct kap_node *n, struct state *s, const struct kap_http_r
         services->http(services->ctx, req, ret, s->arena);
         return;
     }
-    kap_buf_addf(&name, "%s %.*s %lld", kap_node_name(n), KAP_STR_ARG(kap_node_task_run(n)), (long long)time_ns);
-    services->http_once(services->ctx, kap_node_task(n), kap_buf_str(&name), s->caller, req, ret, s->arena);
+    kap_buf_addf(&name, "%s %.*s %lld %llx %s", kap_node_name(n), KAP_STR_ARG(kap_node_task_run(n)), (long long)time_ns,
+                 (unsigned long long)row->tags->hash, row->name ? row->name->s : "");
+    const struct kap_request_origin origin = { kap_node_task(n), kap_buf_str(&name), s->caller,
+                                               kap_node_replays_after_gap(n) };
+    services->http_once(services->ctx, &origin, req, ret, s->arena);
 }
 
 /* Posts a row; the HTTP status, 0 when there was no answer. */
@@ -180,7 +183,7 @@ static int post(struct kap_node *n, struct state *s, struct kap_row *row, const 
         .timeout_ns = s->cfg->timeout_ns,
     };
     struct kap_http_reply reply = { 0 };
-    request(n, s, &req, time_ns, &reply);
+    request(n, s, &req, row, time_ns, &reply);
     if (reply.status == 0)
         kap_node_error(n, kg, "failed to POST data: %s", reply.error ? reply.error : "no response");
     else if (reply.status / 100 != 2 && s->cfg->capture_response)

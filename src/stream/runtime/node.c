@@ -42,6 +42,11 @@ bool kap_node_is_replaying(const struct kap_node *n)
     return n->shard->recovery != KAP_RECOVERY_NONE;
 }
 
+bool kap_node_replays_after_gap(const struct kap_node *n)
+{
+    return kap_node_is_replaying(n) && n->shard->first->has_gap;
+}
+
 bool kap_node_recovers(const struct kap_node *n)
 {
     return kap_node_is_replaying(n) || n->shard->first->overlaps;

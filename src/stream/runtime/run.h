@@ -106,6 +106,7 @@ struct kap_shard {
     bool watched; /* the present message is timed, followed or recovered */
     enum kap_recovery_phase recovery;
     bool is_overtaken;         /* in a recovery: a later point of the present one's series has an earlier time */
+    bool has_gap;              /* in a recovery: it lacks the first points after the checkpoint; of the first */
     bool overlaps;             /* see kap_held.overlaps; of the first */
     int64_t complete_after_ns; /* see kap_node_gets_input_since(); 0: there is no such time */
     int64_t queried_ns;        /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */

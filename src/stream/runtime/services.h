@@ -27,6 +27,13 @@ struct kap_httppost_endpoint; /* alerts/notify/httppost.h */
 struct kap_receipt;           /* base/receipt.h */
 
 /* Points for InfluxDB, as lines. */
+struct kap_request_origin {
+    struct kap_str task;
+    struct kap_str name; /* of the node, series and time that the request is for */
+    uint64_t caller;     /* see base/once.h */
+    bool may_differ;     /* The task has lost state, so another replica may have made this request with another body. */
+};
+
 struct kap_influxdb_lines {
     struct kap_str task; /* whose they are */
     struct kap_str cluster, db, rp, consistency, precision, lines;
@@ -88,10 +95,9 @@ struct kap_services {
 
     /* One HTTP request from a worker; waits for the answer up to the timeout (10 s when 0). */
     void (*http)(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
-    /* The same for a request with an effect: the replicas of a task send it once, and all get its status. `name`
-     * distinguishes it from other requests of the task with the same content. `caller`: see base/once.h. NULL: as http(). */
-    void (*http_once)(void *ctx, struct kap_str task, struct kap_str name, uint64_t caller,
-                      const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
+    /* The same for a request with an effect: the replicas of a task send it once, and all get its status. NULL: as http(). */
+    void (*http_once)(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
+                      struct kap_http_reply *ret, struct kap_arena *arena);
     /* A named [[httppost]] endpoint: false when there is none. Strings are borrowed until shutdown. */
     const struct kap_httppost_endpoint *(*httppost_endpoint)(void *ctx, struct kap_str name);
 

@@ -2,8 +2,8 @@
 
 #include "stream/runtime/rig.h"
 
-static void accept_request(void *ctx, struct kap_str task, struct kap_str name, uint64_t caller,
-                           const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+static void accept_request(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
+                           struct kap_http_reply *ret, struct kap_arena *arena)
 {
     *ret = (struct kap_http_reply){ .status = 200 };
 }
