@@ -131,14 +131,15 @@ struct contender { /* a member that may begin a task which none runs */
     bool is_placed;
     int64_t saved_ns;
 };
-enum handover_rank {
+enum handover_precedence {
     HANDOVER_UNDECIDED,  /* The placement does not decide between them. */
     HANDOVER_GOES_FIRST, /* The other member gives way. */
     HANDOVER_GIVES_WAY,  /* This member stops seeking. */
     HANDOVER_WAITS,      /* The other member is about to seek, and has the newer checkpoint. */
 };
 /* What a member that seeks a task does about another member. */
-enum handover_rank handover_rank(struct contender own, struct contender other, enum kap_task_presence there);
+enum handover_precedence handover_precedence(struct contender own, struct contender other,
+                                             enum kap_task_presence there);
 
 /* What a member has of some tasks: presences[i] for ids[i]. False: it did not answer. */
 bool handover_who(struct kap_handover *h, const char *member, struct seeker *const *tasks, size_t n, int64_t timeout_ns,

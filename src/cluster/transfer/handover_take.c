@@ -333,7 +333,7 @@ static bool gives_way(struct contender one, struct contender other)
     return !one.is_placed && (other.saved_ns > one.saved_ns || (other.saved_ns == one.saved_ns && other.is_placed));
 }
 
-enum handover_rank handover_rank(struct contender own, struct contender other, enum kap_task_presence there)
+enum handover_precedence handover_precedence(struct contender own, struct contender other, enum kap_task_presence there)
 {
     /* Members notice a failure at different times, so the other one may not know yet that the task is placed on it. */
     if (there == KAP_TASK_ABSENT)
@@ -355,10 +355,10 @@ static void compare_checkpoints(struct kap_handover *h, const struct kap_placeme
     if (there->fills || (there->presence != KAP_TASK_SEEKING && !there->saved_ns))
         return;
     own.saved_ns = kap_tasks_saved_position(h->tasks, id);
-    const enum handover_rank rank = handover_rank(own, other, there->presence);
-    s->yields |= rank == HANDOVER_WAITS;
-    s->is_needless |= rank == HANDOVER_GIVES_WAY;
-    if (rank == HANDOVER_GOES_FIRST)
+    const enum handover_precedence precedence = handover_precedence(own, other, there->presence);
+    s->yields |= precedence == HANDOVER_WAITS;
+    s->is_needless |= precedence == HANDOVER_GIVES_WAY;
+    if (precedence == HANDOVER_GOES_FIRST)
         there->presence = KAP_TASK_ABSENT;
 }
 

@@ -35,18 +35,19 @@ TEST(nobody_waits_for_a_member_without_the_task)
 TEST(a_member_waits_for_a_standby_that_has_not_noticed_the_failure_yet)
 {
     const struct contender empty = { true, 0 }, older = { true, 1 }, newer = { true, 2 }, not_placed = { false, 2 };
-    assert_int_equal(handover_rank(empty, newer, KAP_TASK_ABSENT), HANDOVER_WAITS);
-    assert_int_equal(handover_rank(older, newer, KAP_TASK_ABSENT), HANDOVER_WAITS);
-    assert_int_equal(handover_rank(newer, older, KAP_TASK_ABSENT), HANDOVER_UNDECIDED);
-    assert_int_equal(handover_rank(newer, newer, KAP_TASK_ABSENT), HANDOVER_UNDECIDED);
-    assert_int_equal(handover_rank(empty, not_placed, KAP_TASK_ABSENT), HANDOVER_UNDECIDED);
+    assert_int_equal(handover_precedence(empty, newer, KAP_TASK_ABSENT), HANDOVER_WAITS);
+    assert_int_equal(handover_precedence(older, newer, KAP_TASK_ABSENT), HANDOVER_WAITS);
+    assert_int_equal(handover_precedence(newer, older, KAP_TASK_ABSENT), HANDOVER_UNDECIDED);
+    assert_int_equal(handover_precedence(newer, newer, KAP_TASK_ABSENT), HANDOVER_UNDECIDED);
+    assert_int_equal(handover_precedence(empty, not_placed, KAP_TASK_ABSENT), HANDOVER_UNDECIDED);
 }
 
 TEST(two_members_that_seek_never_both_give_way)
 {
     for (unsigned i = 0; i < 16; i++) {
         const struct contender a = { i & 1, i >> 1 & 1 }, b = { i & 4, i >> 3 };
-        const enum handover_rank ab = handover_rank(a, b, KAP_TASK_SEEKING), ba = handover_rank(b, a, KAP_TASK_SEEKING);
+        const enum handover_precedence ab = handover_precedence(a, b, KAP_TASK_SEEKING),
+                                       ba = handover_precedence(b, a, KAP_TASK_SEEKING);
         assert_int_equal(ab == HANDOVER_GIVES_WAY, ba == HANDOVER_GOES_FIRST);
         assert_int_equal(ab == HANDOVER_GIVES_WAY,
                          !a.is_placed && (b.saved_ns > a.saved_ns || (b.is_placed && b.saved_ns == a.saved_ns)));
