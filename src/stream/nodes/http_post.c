@@ -340,7 +340,7 @@ const struct kap_node_type kap_node_http_post = {
     .shown = "HTTPPostNode",
     .doc =
         "Posts each point or batch to a URL, as JSON in the form of an InfluxDB query result or by the endpoint's row "
-        "template, and passes it on.",
+        "template, and passes it on. A request that fails is logged, and is not repeated.",
     .signature = "(url ...string)",
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
