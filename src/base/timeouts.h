@@ -25,6 +25,11 @@
 
 #define KAP_LATE_NS KAP_S /* a delivery that leaves later may arrive after those of the next leader */
 
+/* ---- since the time of an entry of the input ---- */
+
+/* A position that is at most this much later than a time counts as that time. Positions get further ahead if the clock of a member does. */
+#define KAP_POSITION_AHEAD_NS (100 * KAP_MS)
+
 /* ---- since the start of this member, for members that were not heard yet ---- */
 
 #define KAP_START_NS (3 * KAP_S)         /* tasks begin with their own checkpoints */

@@ -3,9 +3,13 @@
 
 usage: test_recovery.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import collections
 import contextlib
+import itertools
 import json
+import os
 import pathlib
+import random
 import shutil
 import signal
 import sqlite3
@@ -453,6 +457,55 @@ class Recovery(unittest.TestCase):
         owner.stop()
         self.write(['m,host=a,dc=x v=0 5'], [other])
         self.assertEqual(self.levels(sink, 2), [('a', 'CRITICAL'), ('a', 'OK')])
+
+    def check_times_in_a_failover(self, restarts):
+        """The hosts have all sequences of levels and steps of time, with up to three points before the kill and two after it."""
+        sink, points = self.sink(), list(itertools.product((0, 1), (-1, 0, 1)))
+        changes = ALERT % sink.url
+        owner, other = self.make_with_one_replica(changes + '\n' + changes.replace('.stateChangesOnly()', '').replace("id('", "id('all "))
+        wait_one_view(self.members)
+        cases = [(before, after) for n in (1, 2, 3) for before in itertools.product(points, repeat=n) for after in itertools.product(points, repeat=2)]
+        hosts = dict(enumerate(random.Random(os.environ.get('KAP_SEED', 1)).sample(cases, 150)))
+        times, levels, expected = dict.fromkeys(hosts, 30), dict.fromkeys(hosts, 0), collections.defaultdict(list)
+
+        def write(side, i):
+            lines = []
+            for host, case in hosts.items():
+                for level, step in case[side][i:i + 1]:
+                    times[host] += step
+                    lines.append(f'm,host={host} v={level},n={side}{i} {times[host]}')
+                    for name in [f'{host}'] * (level != levels[host]) + [f'all {host}'] * (level or levels[host]):
+                        expected[name].append((level, times[host]))
+                    levels[host] = level
+            self.write(lines, [other])
+
+        def received():
+            got = collections.defaultdict(list)
+            for d in sink.all():
+                got[d.event['id']].append((int(d.event['level'] == 'CRITICAL'), int(d.event['time'][-3:-1])))
+            return got
+        for i in range(3):
+            write(0, i)
+        wait_for('the alerts before the kill', lambda: received() == expected)
+        wait_delivered(self.members)
+        time.sleep(0.1)  # KAP_POSITION_AHEAD_NS
+        owner.kill()
+        for i in range(2):
+            write(1, i)
+        if restarts:
+            owner.start()
+        self.write(['m,host=marker v=1 59'], [other])
+        wait_for('the markers', lambda: {'marker', 'all marker'} <= set(received()), 30)
+        wait_delivered([owner, other] if restarts else [other])
+        got = received()
+        self.maxDiff = None
+        self.assertEqual({name: (got[name], expected[name]) for name in expected if got[name] != expected[name]}, {})
+
+    def test_a_task_that_moves_loses_no_alert_with_a_late_or_equal_time(self):
+        self.check_times_in_a_failover(restarts=False)
+
+    def test_a_member_that_restarts_at_once_loses_no_alert_with_a_late_or_equal_time(self):
+        self.check_times_in_a_failover(restarts=True)
 
     def test_each_leader_publishes_and_aggregates_the_alerts_of_late_points(self):
         published, summaries = self.sink(), self.sink()

@@ -6,7 +6,7 @@
 #ifndef KAP_PROTOCOL_DELIVERY_INPUT_H
 #define KAP_PROTOCOL_DELIVERY_INPUT_H
 
-#include "base/duration.h"
+#include "base/timeouts.h"
 #include "protocol/delivery/delivery.h"
 
 struct kap_delivery_write { /* belongs to the driver, which keeps it until it is answered */
@@ -23,9 +23,6 @@ struct kap_delivery_write { /* belongs to the driver, which keeps it until it is
     bool is_early;  /* This member had no sign then that it was cut off. */
     uint64_t index; /* the log has it up to this entry; 0: it does not */
 };
-
-/* A position that is at most this much later than a time counts as that time. Positions get further ahead if the clock of a member does. */
-#define KAP_POSITION_AHEAD_NS (100 * KAP_MS)
 
 struct kap_delivery_entry {
     struct kap_str bytes;

@@ -284,12 +284,21 @@ static bool reads_database(const struct kap_task *t, const struct record *record
     return false;
 }
 
+/* The input log has the position of an entry, and not its time. It notes a gap where they differ by more than usual. */
+static void note_entry(struct kap_shard *s, const struct kap_held *held, int64_t position_ns)
+{
+    const bool is_close = held->complete_after_ns && position_ns > held->complete_after_ns;
+    s->entry_from_ns = is_close ? position_ns - KAP_POSITION_AHEAD_NS : 0;
+    s->entry_until_ns = position_ns;
+}
+
 /* False: the task has failed. */
 static bool feed_point(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, size_t k, size_t i)
 {
     struct kap_line_batch one = held->recovery->v[k].batch;
     one.points += i;
     one.n = 1;
+    note_entry(t->shard, held, held->recovery->v[k].time_ns);
     kap_shard_set_recovery(t->shard, phase_of(held, k), is_overtaken(held->recovery, k, i));
     kap_worker_feed(w, t, &one);
     if (t->shard)

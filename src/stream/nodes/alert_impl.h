@@ -198,7 +198,7 @@ bool alert_replays(const struct kap_node *n);
 bool alert_lacks_response(const struct kap_node *n, const struct state *s); /* for such a point, and needs it */
 /* For an event of such a point. True: it is not sent again, and the state is as if it had been. */
 bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
-                        const struct kap_alert_verdict *v, struct kap_str id);
+                        const struct kap_alert_verdict *v, struct kap_event *ev);
 /* While the task recovers: the topic has an event of the ID with this data time or a later one. */
 bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns);
 void alert_note_level(const struct state *s, struct alerted *g, enum kap_level level, int64_t time_ns);

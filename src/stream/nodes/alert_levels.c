@@ -1,6 +1,7 @@
 #include "stream/nodes/alert_impl.h"
 
 #include "base/mem.h"
+#include "stream/nodes/stats.h"
 #include "stream/runtime/run.h"
 #include "stream/runtime/services.h"
 
@@ -219,19 +220,26 @@ static struct kap_alert_of alert_of(struct kap_node *n, const struct state *s, c
                                   .rule = s->compiled->rule };
 }
 
-/* The state of an ID in its topic, or after a later event that the topic does not have yet. OK: there is none. */
-static struct latest known_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
-                              struct kap_str event_id)
+/* The state of an ID in its topic. OK: there is none. */
+static struct latest stored_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                               struct kap_str event_id)
 {
     const struct kap_services *sv = kap_node_services(n);
     const struct kap_alert_of who = alert_of(n, s, kg, event_id);
-    const uint64_t id = slot_of(event_id, who.group);
-    struct latest known = { .time_ns = INT64_MIN };
     struct kap_event_state st;
-    if (sv->alert_restore && sv->alert_restore(sv->ctx, &who, &st))
-        known = (struct latest){ id, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.end, st.raised_ns };
+    if (!sv->alert_restore || !sv->alert_restore(sv->ctx, &who, &st))
+        return (struct latest){ .time_ns = INT64_MIN };
+    return (struct latest){ 0, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.end, st.raised_ns };
+}
+
+/* The same, or after a later event that the topic does not have yet. */
+static struct latest known_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                              struct kap_str event_id)
+{
+    const uint64_t id = slot_of(event_id, kap_group_id(kg));
+    const struct latest stored = stored_of(n, s, kg, event_id);
     const struct latest *latest = s->latest ? &s->latest[(id >> 32) % LATEST_SLOTS] : NULL;
-    return latest && latest->id == id && latest->time_ns >= known.time_ns ? *latest : known;
+    return latest && latest->id == id && latest->time_ns >= stored.time_ns ? *latest : stored;
 }
 
 /* Another replica has raised it for the present entry of the log or the present query, or for a later one. */
@@ -270,13 +278,32 @@ static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *
            (v->time_ns > known->time_ns && !n->shard->is_overtaken);
 }
 
-bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
-                        const struct kap_alert_verdict *v, struct kap_str id)
+enum replayed { MAY_BE_SENT, WAS_SENT, IS_NEW };
+
+/* In a cluster an event has the time of its entry. That orders a replayed event and the topic's, whatever the times of their points
+ * are. The log would drop a new one as well unless it is marked, as the output IDs of a task that has just started are too low. */
+static enum replayed place_in_log(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                                  struct kap_event *ev)
 {
-    const struct latest known = known_of(n, s, kg, id);
+    const struct kap_shard *first = n->shard->first;
+    if (!kap_node_has_replicas(n) || !kap_emits_in_recovery(kap_node_graph(n)->parents[0]))
+        return MAY_BE_SENT;
+    const struct latest stored = stored_of(n, s, kg, ev->id);
+    ev->sequence = (uint64_t)first->entry_until_ns;
+    if (!stored.is_of_run || !stored.raised_ns)
+        return MAY_BE_SENT;
+    ev->is_of_entry = first->entry_from_ns > stored.raised_ns;
+    return ev->is_of_entry ? IS_NEW : first->entry_until_ns < stored.raised_ns ? WAS_SENT : MAY_BE_SENT;
+}
+
+bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
+                        const struct kap_alert_verdict *v, struct kap_event *ev)
+{
+    const struct latest known = known_of(n, s, kg, ev->id);
+    const enum replayed place = place_in_log(n, s, kg, ev);
     const bool are_stored = kap_node_services(n)->alerts_are_stored;
     if (n->shard->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
-        of->is_past_topic |= is_unsent(n, v, &known);
+        of->is_past_topic |= place == IS_NEW || (place == MAY_BE_SENT && is_unsent(n, v, &known));
     if (of->is_past_topic)
         return false;
     /* An old event that the topic lacks was lost. The next live message makes up for it. */
@@ -284,7 +311,7 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
         of->event_level = known.level & 3U;
     if (of->is != ALERTED)
         return true;
-    alert_know_id(s, of->alerted, id);
+    alert_know_id(s, of->alerted, ev->id);
     if (v->time_ns == known.time_ns && known.duration_ns > 0 && known.time_ns > INT64_MIN + known.duration_ns)
         of->alerted->first_ns = known.time_ns - known.duration_ns; /* It may have begun before the log does. */
     alert_forget_if_over(n, s, of);

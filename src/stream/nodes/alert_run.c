@@ -52,7 +52,7 @@ static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_ale
 static void send_event(struct kap_node *n, struct state *s, struct group *of, const struct kap_group *kg,
                        const struct kap_alert_verdict *v, struct kap_event *ev)
 {
-    if (!alert_replays(n) || !alert_replay_event(n, s, of, kg, v, ev->id))
+    if (!alert_replays(n) || !alert_replay_event(n, s, of, kg, v, ev))
         alert_collect(n, s, of, ev);
 }
 
