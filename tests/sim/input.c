@@ -330,6 +330,21 @@ static void one_of_two_is_cut_off(void **state)
     }
 }
 
+/* All clients wait for the suspended member until their timeout of 5 s, and the other member then holds their writes.
+ * If the leader is suspended, a client may have waited 4 s for the next one before. */
+static void one_of_two_is_suspended(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct members *m = cluster_of(seed, 2, MEMBERS_BALANCER);
+        members_feed(m, SOURCES, 200 * KAP_MS, KAP_HOUR);
+        members_run(m, 3 * KAP_S);
+        const bool leads = members_leader(m) == (int)seed % 2;
+        members_away(m, PAUSE, (int)seed % 2, 20 * KAP_S);
+        members_run(m, 5 * KAP_S);
+        judge(m, "one of two is suspended", (leads ? 9 : 8) * KAP_S);
+    }
+}
+
 /* Two of five members reach only each other. They refuse clients, so their tasks never see data with gaps. */
 static void the_smaller_side(void **state)
 {
@@ -932,6 +947,7 @@ int main(int argc, char **argv)
         TEST(ten_minutes),
         TEST(two_apart),
         TEST(one_of_two_is_cut_off),
+        TEST(one_of_two_is_suspended),
         TEST(the_smaller_side),
         TEST(a_write_that_was_committed_alone_keeps_its_place),
         TEST(late_writes_of_a_former_follower_are_not_appended),

@@ -1,6 +1,8 @@
 #include "protocol/delivery/impl.h"
 
-#define REACHED_NS (3 * KAP_S)     /* after data arrive again, the other members are heard within this time */
+/* After data arrive again, the other members are heard within this time, as a connection is tried every 2 s. A client may have
+ * waited 5 s for another member before, as Telegraf does, and the pause must stay within 8 s. */
+#define REACHED_NS (2750 * KAP_MS)
 #define GATHER_NS (100 * KAP_MS)   /* in which the members send a leader the writes that they have kept */
 #define REFUSE_NS (600 * KAP_MS)   /* after a member has found itself in a minority */
 #define BRING_NS (2 * KAP_S)       /* see kap_delivery_brought_all() */
