@@ -26,7 +26,7 @@ struct kap_http_reply {
 struct kap_httppost_endpoint; /* alerts/notify/httppost.h */
 struct kap_receipt;           /* base/receipt.h */
 
-/* Points for InfluxDB, as lines. */
+/* What identifies a request among those of all replicas. */
 struct kap_request_origin {
     struct kap_str task;
     struct kap_str name; /* of the node, series and time that the request is for */
@@ -34,6 +34,7 @@ struct kap_request_origin {
     bool may_differ;     /* The task has lost state, so another replica may have made this request with another body. */
 };
 
+/* Points for InfluxDB, as lines. */
 struct kap_influxdb_lines {
     struct kap_str task; /* whose they are */
     struct kap_str cluster, db, rp, consistency, precision, lines;
