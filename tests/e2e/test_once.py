@@ -172,6 +172,26 @@ class Once(unittest.TestCase):
         self.assertLess(self.posted(sink)[-1], 1071, 'the task has lost state')
         self.assertEqual(len(sink.all()), 72)
 
+    @soak_only
+    def test_a_task_without_state_posts_a_correction_that_arrives_while_it_moves(self):
+        """The corrected point is older than the 31 s that the next member replays."""
+        cluster = Cluster(BUILD, ('serverA', 'serverB'), '[task]\n  snapshot-interval = "1s"\n')
+        self.addCleanup(cluster.__exit__, None, None, None)
+        for member in cluster.members:
+            member.set_task_redundancy(1)
+        wait_one_view(cluster.start().join().members)
+        sink = self.sink()
+        cluster.members[0].post('/tasks', {'id': 'task', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
+                                           f"stream|from()|httpPost('{sink.url}')"})
+        owner, = wait_for('the task runs', lambda: [m for m in cluster.members if m.running()])
+        other, = (m for m in cluster.members if m is not owner)
+        other.write('m v=1 1\n', 'd', 'r', 's')
+        time.sleep(33)
+        owner.kill()
+        other.write('m v=2 1\nm v=3 2\n', 'd', 'r', 's')
+        wait_for('the last request', lambda: 3 in self.posted(sink), 30)
+        self.assertEqual(self.posted(sink), [1, 2, 3])
+
     def test_a_request_in_progress_is_not_repeated_when_the_leader_is_killed(self):
         """The task runs on the two followers only, so one of them makes the request."""
         cluster = Cluster(BUILD)

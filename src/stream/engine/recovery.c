@@ -336,17 +336,33 @@ static inline bool reads_series(const struct kap_task *t, const struct kap_line_
     return by_id[p->series_id] == WANTED;
 }
 
+/* The nodes are not prepared as for a checkpoint, as that would wait for UDFs. */
+static bool has_state(struct kap_shard *s)
+{
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    kap_shard_save_begin(s);
+    while (!kap_shard_save_part(s, INT64_MAX, &state))
+        continue;
+    kap_shard_save_end(s);
+    return state.n > 0;
+}
+
 static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, int64_t until_ns)
 {
     const struct kap_recovery *r = held->recovery;
     KAP_AUTO_FREE uint8_t *by_id = KAP_ARRAY(uint8_t, (size_t)r->last_series_id + 1);
     const int64_t after_ns = KAP_MAX(held->position_ns, held->read ? kap_clock_wall(w->engine->clock) - READ_NS : 0);
-    t->shard->has_gap = !has_all_after(r, held->position_ns);
+    bool may_be_stateless = t->shard->has_gap = t->shard->has_replicas && !has_all_after(r, held->position_ns);
     for (size_t k = 0; k < r->n; k++) {
         const struct record *record = &r->v[k];
         if (record->time_ns <= after_ns || !reads_database(t, record))
             continue;
         kap_progress_made();
+        /* A task without state has no checkpoint, and lacks nothing. That matters for the points that no replica may have had. */
+        if (may_be_stateless && is_within(r, k, KAP_MOVE_NS)) {
+            t->shard->has_gap = has_state(t->shard);
+            may_be_stateless = false;
+        }
         if (!feed_time(w, t, phase_of(held, k), record->time_ns))
             return;
         for (size_t i = 0; i < record->batch.n; i++)
