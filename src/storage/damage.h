@@ -9,8 +9,15 @@
 #define KAP_STORAGE_DAMAGE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum { KAP_DAMAGE_KEPT = 50 };
+
+/* A kill or a full disk interrupts a write only between two pages. A file that ends within a record at another size was cut. */
+static inline bool kap_may_be_interrupted(uint64_t file_bytes)
+{
+    return file_bytes % 4096 == 0;
+}
 
 /* Once, at the start of a server. Without it, or after a call with NULL, damage is only logged. */
 void kap_damage_begin(const char *data_dir);

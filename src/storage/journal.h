@@ -20,8 +20,8 @@ struct kap_journal_options {
     const struct kap_clock *clock;
 };
 
-/* A damaged part of a file costs only its records, and is reported (storage/damage.h). So is an incomplete end of a file,
- * except in a journal without a clock: it is written all the time, and a crash is likely to leave one. */
+/* A damaged part of a file costs only its records, and is reported (storage/damage.h). So is an incomplete end of a file that
+ * no kill can have left, except in a journal without a clock. */
 enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct kap_journal **ret,
                                  struct kap_error *err);
 void kap_journal_close(struct kap_journal *j); /* NULL is fine */

@@ -83,7 +83,7 @@ static enum finding load(const struct kap_seglog *log, struct kap_segment *s, bo
     if (!is_whole_so_far || r->end != KAP_SEGMENT_IS_TORN)
         kap_damage_copy(path, "the records in %zu of its %zu bytes are lost, %zu records were kept",
                         (size_t)(r->skipped + s->bytes - r->at), (size_t)s->bytes, (size_t)s->items);
-    else if (reports_end)
+    else if (reports_end && !kap_may_be_interrupted(s->bytes))
         kap_damage_copy(path, "it ends early: %zu records were kept, later ones are lost", (size_t)s->items);
     if (s->items == 0)
         return HAS_NO_RECORDS;

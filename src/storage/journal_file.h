@@ -11,7 +11,8 @@ extern const struct kap_segment_format kap_journal_format;
 
 void journal_file_add(struct kap_buf *out, int64_t time_ns, struct kap_str bytes);
 /* Scans the segments that were listed, and continues the last one. Damage is reported and removed from a file, if the
- * disk allows. `reports_end`: an incomplete end is damage too. A file in the format of another version stays as it is. */
+ * disk allows. `reports_end`: an incomplete end is damage too, unless a kill may have left it. A file in the format of another
+ * version stays as it is. */
 void journal_files_load(struct kap_seglog *log, bool reports_end);
 
 #endif

@@ -12,7 +12,6 @@
 #include <xxhash.h>
 
 #define PROBE_BYTES 65536
-#define PAGE_BYTES 4096
 
 static const char magic[8] = { 'k', 'a', 'p', 'r', 'e', 'd', 'o', '1' };
 
@@ -267,10 +266,10 @@ static bool is_damaged_end(struct kap_str all, size_t at, uint64_t turn)
         return zeros > 0 && (at == 0 || turn <= 2);
     const bool has_head = all.n - at >= sizeof head && memcmp(all.p + at, magic, sizeof magic) == 0;
     if (!has_head)
-        return at == 0 || (turn <= 2 && all.n % PAGE_BYTES != 0);
+        return at == 0 || (turn <= 2 && !kap_may_be_interrupted(all.n));
     memcpy(&head, all.p + at, sizeof head);
     if (head.n > all.n - at - sizeof head)
-        return all.n % PAGE_BYTES != 0;
+        return !kap_may_be_interrupted(all.n);
     return turn <= 2 || (head.turn == turn && at + sizeof head + head.n == all.n);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "storage/damage.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -134,7 +135,7 @@ static void read_frames(struct log *l, size_t size)
     }
     l->n = committed;
     /* A write that was interrupted ends behind the header of a frame, or with a page of the file system. */
-    l->is_damaged |= !has_gap && size > at && size - at != FRAME_HEADER && size % PAGE != 0;
+    l->is_damaged |= !has_gap && size > at && size - at != FRAME_HEADER && !kap_may_be_interrupted(size);
 }
 
 static struct log open_log(const char *path)

@@ -277,6 +277,22 @@ TEST(a_file_that_was_cut_or_extended_is_reported)
     }
 }
 
+TEST(a_write_that_a_kill_has_interrupted_is_no_damage)
+{
+    size_t reports = 0;
+    KAP_AUTO_FREE char *path = fill_file();
+    struct kap_journal *j = open_with_clock(0);
+    add(j, 100, 150);
+    kap_journal_close(j);
+    assert_int_equal(truncate(path, 4096), 0);
+    j = open_with_clock(0);
+    assert_int_equal(newest_first(j)->n, (4096 - FIRST_LINE) / RECORD_BYTES);
+    kap_journal_close(j);
+    kap_damage_each(count_report, &reports);
+    kap_damage_begin(NULL);
+    assert_int_equal(reports, 0);
+}
+
 static void pass(struct kap_journal *j, int64_t ns)
 {
     wall_ns += ns;
@@ -391,6 +407,7 @@ int main(void)
         cmocka_unit_test(files_that_only_began_are_no_obstacle),
         cmocka_unit_test(damage_costs_only_the_records_that_it_touches),
         cmocka_unit_test(a_file_that_was_cut_or_extended_is_reported),
+        cmocka_unit_test(a_write_that_a_kill_has_interrupted_is_no_damage),
         cmocka_unit_test(records_end_by_age),
         cmocka_unit_test(a_wrong_time_affects_only_its_own_record),
         cmocka_unit_test(records_of_any_order_are_read_by_time_and_by_position),
