@@ -27,7 +27,7 @@
 
 /* ---- since the time of an entry of the input ---- */
 
-/* A position that is at most this much later than a time counts as that time. Positions get further ahead if the clock of a member does. */
+/* A position that is at most this much later becomes the time of its entry. Positions get further ahead if the clock of a member does. */
 #define KAP_POSITION_AHEAD_NS (100 * KAP_MS)
 
 /* ---- since the start of this member, for members that were not heard yet ---- */

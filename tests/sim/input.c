@@ -131,7 +131,7 @@ static void positions_stay_with_the_clock_when_a_member_joins_in_a_pause(void **
         members_run(m, 9 * KAP_S);
         members_away(m, KILL, i % 3, 500 * KAP_MS);
     }
-    assert_in_range(judge(m, "a member joins in a pause", 0).ahead_ns, 0, KAP_POSITION_AHEAD_NS);
+    assert_int_equal(judge(m, "a member joins in a pause", 0).ahead_ns, 0);
 }
 
 /* Its machine sends them again after it was killed, as they were lost on the way. */
@@ -450,12 +450,12 @@ static void a_looped_write_passes_a_held_tick(void **state)
     members_tick(m, leader, true);
     members_run(m, 100 * KAP_MS);
     const struct members_latest_entry looped = members_latest_entry(m, leader);
-    assert_true(looped.position_ns > before.position_ns);
-    assert_int_equal(looped.clock_ns, before.clock_ns);
+    assert_int_equal(looped.position_ns, before.position_ns + 1);
+    assert_int_equal(looped.clock_ns, before.clock_ns + 1);
     members_partition(m, 0);
     members_run(m, 10 * KAP_S);
     assert_true(members_are_united(m));
-    assert_true(members_latest_entry(m, leader).clock_ns > before.clock_ns);
+    assert_true(members_latest_entry(m, leader).clock_ns > before.clock_ns + KAP_S);
     members_free(m);
 }
 

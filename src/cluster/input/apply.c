@@ -171,7 +171,7 @@ static bool is_set_aside(const struct kap_work *entry)
 /* Points whose position is not their time count as a gap too, as a recovery could not place the timers between them. */
 static void note_gap(struct kap_order *o, struct kap_str bytes, const struct kap_entry_time *at)
 {
-    const bool is_ahead = bytes.n && at->position_ns - at->clock_ns > KAP_POSITION_AHEAD_NS;
+    const bool is_ahead = bytes.n && at->position_ns > at->clock_ns;
     const bool is_partial = at->position_ns <= o->selection.partial_ns;
     if (o->opts.log && (!o->has_entries || is_partial || is_ahead))
         kap_input_log_note_gap(o->opts.log, at->position_ns);

@@ -136,13 +136,14 @@ static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, 
     const bool is_ahead = d->input.position_ns - now_ns > KAP_POSITION_AHEAD_NS;
     const int64_t passed_ns = is_ahead ? KAP_MIN(clock_ns - d->input.clock_ns, CLOCK_JUMPS_NS) : 0;
     d->input.position_ns = KAP_MAX(d->input.position_ns + 1 + passed_ns - passed_ns / SLEW, clock_ns);
-    d->input.clock_ns = clock_ns;
+    /* So no two entries have the same time, and a recovery knows their times from the positions in the input log. */
+    d->input.clock_ns = d->input.position_ns - clock_ns <= KAP_POSITION_AHEAD_NS ? d->input.position_ns : clock_ns;
     struct kap_buf *entry = log_begin_entry(d, LOG_INPUT);
     if (entry) {
         put_word(entry, digest);
         put_number(entry, d->input.fed);
         put_word(entry, (uint64_t)d->input.position_ns);
-        put_word(entry, (uint64_t)clock_ns);
+        put_word(entry, (uint64_t)d->input.clock_ns);
         put_word(entry, (uint64_t)now_ns);
         kap_buf_add(entry, bytes);
         log_end_entry(d);

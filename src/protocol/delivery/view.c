@@ -579,7 +579,7 @@ void view_tick(struct kap_delivery *d)
     if (d->now - d->ticked_at > KAP_S)
         resume(d);
     if (d->view.role != OUTSIDE && has_better(d)) {
-        d->view.given_up_ns = d->now + d->input.ahead_ns;
+        d->view.given_up_ns = KAP_MAX(d->now + d->input.ahead_ns, d->input.clock_ns);
         view_leave(d, "a larger view exists");
     }
     view_look_for_rivals(d);
