@@ -17,6 +17,7 @@ from cluster import Cluster, Failed, Feeder, Sink, identity, kill_together, wait
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 NO_CHECKPOINT = 'task continues without a checkpoint'
 MOVE_SECONDS = 15  # KAP_MOVE_NS
+SUM = "stream|from()|cumulativeSum('v').as('v')|httpOut('out')"
 HOSTS = ('steady', 'before', 'during')
 DEADMAN = """stream|from().measurement('m').groupBy('host')|deadman(0.0, 1s).id('{{ index .Tags "host" }}').message('%s').post('%s')"""
 
@@ -49,11 +50,29 @@ class Failover(unittest.TestCase):
                 sorted(task for tasks in running for task in tasks) == sorted([*self.tasks] * redundancy)
         wait_for('the tasks are placed', is_placed, MOVE_SECONDS)
 
-    def test_a_single_survivor_runs_all_tasks_in_time(self):
-        survivor, *others = self.start(5, lambda task: 'stream|from()')
+    def check_sums(self, member):
+        """The tasks had a sum of 1."""
+        def sums():
+            rows = {task: member.get(f'/tasks/{task}/out')['series'] for task in self.tasks}
+            return {task: series[0]['values'][0][1] if series else 0 for task, series in rows.items()}
+        member.write('m v=2')
+        wait_for('all tasks have the point', lambda: min(sums().values()) >= 2)
+        self.assertEqual(sums(), dict.fromkeys(self.tasks, 3))
+
+    def await_state(self, members):
+        """Until these members have a checkpoint of each task that is not empty."""
+        def has_state(member, task):
+            path = member.folder / f'data/checkpoints/{task}.checkpoint'
+            return path.exists() and path.read_bytes().partition(b'\n')[2]
+        wait_for('the checkpoints', lambda: all(has_state(m, task) for m in members for task in self.tasks))
+
+    def test_a_single_survivor_runs_all_tasks_in_time_and_with_their_state(self):
+        survivor, *others = self.start(5, lambda task: SUM, without_log=5)
+        survivor.write('m v=1')
+        self.await_state([survivor])
         kill_together(others)
         wait_for('the survivor runs all tasks', lambda: survivor.running() == self.tasks, MOVE_SECONDS, 0.25)
-        self.assertIn(NO_CHECKPOINT, survivor.log.read_text())
+        self.check_sums(survivor)
 
     def test_tasks_move_in_time_when_most_members_hang(self):
         survivor, *others = self.start(5, lambda task: 'stream|from()')
@@ -63,24 +82,17 @@ class Failover(unittest.TestCase):
         wait_for('the survivor runs all tasks', lambda: survivor.running() == self.tasks, MOVE_SECONDS, 0.25)
 
     def test_a_task_that_loses_both_replicas_continues_from_the_checkpoint_of_its_standby(self):
-        members = self.start(4, lambda task: "stream|from()|cumulativeSum('v').as('v')|httpOut('out')", 2, without_log=4, tasks=60)
+        members = self.start(4, lambda task: SUM, 2, without_log=4, tasks=60)
         left = members[:2]
         members[0].write('m v=1')
         left[0].stop()  # A recent start must not count as a newer state.
         left[0].start()
         self.await_placement(members, 2)
-        wait_for('each task has a copy that will be left',
-                 lambda: all(any((m.folder / f'data/checkpoints/{task}.checkpoint').exists() for m in left) for task in self.tasks))
+        self.await_state(left)
         warnings = [m.log.read_text().count(NO_CHECKPOINT) for m in left]  # A first start that is 2 s late warns too.
         kill_together(members[2:])
         self.await_placement(left, 2)
-        left[0].write('m v=2')
-
-        def sums():
-            rows = {task: left[0].get(f'/tasks/{task}/out')['series'] for task in self.tasks}
-            return {task: series[0]['values'][0][1] if series else 0 for task, series in rows.items()}
-        wait_for('all tasks have the point', lambda: min(sums().values()) >= 2)
-        self.assertEqual(sums(), dict.fromkeys(self.tasks, 3))
+        self.check_sums(left[0])
         self.assertEqual([m.log.read_text().count(NO_CHECKPOINT) for m in left], warnings)
 
     def test_a_looped_point_does_not_wait_for_the_next_write(self):

@@ -66,11 +66,14 @@ static void ask_takers(struct kap_handover *h, struct leavers *l, bool any)
     }
 }
 
-static bool is_standby(const struct kap_handover *h, struct kap_str task)
+static bool keeps_copy(const struct kap_handover *h, struct kap_str task)
 {
     const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
-    const char *standby = kap_placement_standby(&p, task);
-    return standby && kap_cluster_is_self(h->opts.cluster, kap_str(standby));
+    uint32_t keepers[KAP_MEMBERS_MAX];
+    for (size_t i = kap_placement_keepers(&p, task, keepers); i-- > 0;)
+        if (kap_cluster_is_self(h->opts.cluster, kap_str(p.members[keepers[i]])))
+            return true;
+    return false;
 }
 
 /* Returns how many have not been taken yet: by all that are to run them, or by `any` of them. */
@@ -83,7 +86,7 @@ static size_t release(struct kap_handover *h, bool let_go, bool any)
     for (size_t i = 0; i < l.n; i++) {
         if (let_go && l.v[i].taken) {
             kap_log(KAP_LOG_INFO, "cluster", "task moved to other members", kap_kv_s("task", l.v[i].as_asked.id));
-            kap_tasks_let_go(h->tasks, kap_str(l.v[i].as_asked.id), is_standby(h, kap_str(l.v[i].as_asked.id)));
+            kap_tasks_let_go(h->tasks, kap_str(l.v[i].as_asked.id), keeps_copy(h, kap_str(l.v[i].as_asked.id)));
         }
         left += !l.v[i].taken;
         kap_free(l.v[i].as_asked.id);
@@ -403,7 +406,7 @@ static bool leaves(struct kap_handover *h)
     return leaving;
 }
 
-/* After a change of the members, a task's standby may be another one, or may have missed its checkpoints and points. */
+/* After a change of the members, other ones may keep the copies of a task's checkpoint, or these may have missed some. */
 static void renew_copies(struct kap_handover *h)
 {
     const struct kap_placement p = kap_cluster_placement(h->opts.cluster);

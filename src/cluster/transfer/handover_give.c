@@ -233,19 +233,11 @@ static bool send_piece(struct kap_handover *h, const char *to, Kap__Rpc__TaskPie
     return true;
 }
 
-void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
-                        int64_t position_ns)
+static void send_copy(struct kap_handover *h, const char *to, Kap__Rpc__TaskAsk *task, struct kap_str state,
+                      int64_t position_ns)
 {
-    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
-    const char *first = kap_placement_first(&p, id), *standby = kap_placement_standby(&p, id);
-    if (!first || !standby || state.n > HANDOVER_STATE_BYTES || !kap_cluster_is_self(h->opts.cluster, kap_str(first)))
-        return;
-    Kap__Rpc__TaskAsk task = KAP__RPC__TASK_ASK__INIT;
     Kap__Rpc__TaskPiece piece = KAP__RPC__TASK_PIECE__INIT;
-    task.id = kap_pb(id);
-    task.run_ns = run_ns;
-    task.graph = graph;
-    piece.task = &task;
+    piece.task = task;
     piece.size = state.n;
     piece.position_ns = position_ns;
     kap_lock(&h->lock);
@@ -254,13 +246,29 @@ void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_n
     do {
         const size_t n = KAP_MIN(state.n - piece.offset, (size_t)HANDOVER_PIECE_BYTES);
         piece.data = kap_pb(kap_strn(state.p + piece.offset, n));
-        if (!send_piece(h, standby, &piece))
+        if (!send_piece(h, to, &piece))
             return; /* the next one comes soon */
         piece.offset += n;
     } while (piece.offset < state.n);
     kap_lock(&h->lock);
     h->stats.copies_sent++;
     kap_unlock(&h->lock);
+}
+
+void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
+                        int64_t position_ns)
+{
+    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    const char *first = kap_placement_first(&p, id);
+    if (!first || state.n > HANDOVER_STATE_BYTES || !kap_cluster_is_self(h->opts.cluster, kap_str(first)))
+        return;
+    Kap__Rpc__TaskAsk task = KAP__RPC__TASK_ASK__INIT;
+    uint32_t keepers[KAP_MEMBERS_MAX];
+    task.id = kap_pb(id);
+    task.run_ns = run_ns;
+    task.graph = graph;
+    for (size_t i = 0, n = kap_placement_keepers(&p, id, keepers); i < n; i++)
+        send_copy(h, p.members[keepers[i]], &task, state, position_ns);
 }
 
 /* Adds a piece; the whole, off the list, once it is complete. NULL with KAP_OK: more is to come. */

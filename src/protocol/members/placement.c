@@ -59,6 +59,14 @@ const char *kap_placement_standby(const struct kap_placement *p, struct kap_str 
     return kap_placement_rank(p, task, order) > copies ? p->members[order[copies]] : NULL;
 }
 
+size_t kap_placement_keepers(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX])
+{
+    const size_t copies = kap_placement_copies(p);
+    const size_t n = KAP_MIN(kap_placement_rank(p, task, ret), KAP_MAX(copies + 1, (size_t)KAP_CHECKPOINT_MEMBERS));
+    memmove(ret, ret + copies, (n - copies) * sizeof *ret);
+    return n - copies;
+}
+
 const char *kap_placement_first(const struct kap_placement *p, struct kap_str task)
 {
     uint32_t order[KAP_MEMBERS_MAX];

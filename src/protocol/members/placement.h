@@ -31,8 +31,13 @@ size_t kap_placement_copies(const struct kap_placement *p);
  * Returns their number. */
 size_t kap_placement_rank(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX]);
 bool kap_placement_runs(const struct kap_placement *p, struct kap_str task, struct kap_str member);
-/* The member that would run the task next, and therefore stores its latest checkpoint. NULL: there is none. */
+/* The member that would run the task next. NULL: there is none. */
 const char *kap_placement_standby(const struct kap_placement *p, struct kap_str task);
+/* So many members have the checkpoint of a task: the replicas, and the next ones of its order. The standby always has it. Each copy
+ * costs a transfer and a file in each interval, so larger clusters have no more. */
+enum { KAP_CHECKPOINT_MEMBERS = 5 };
+/* The members that keep a copy of it, as indices into p->members. Returns their number. */
+size_t kap_placement_keepers(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX]);
 /* The first member that runs the task; it sends the checkpoint. NULL: no member runs it. */
 const char *kap_placement_first(const struct kap_placement *p, struct kap_str task);
 

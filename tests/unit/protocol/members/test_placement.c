@@ -98,6 +98,22 @@ TEST(the_standby_is_the_one_who_runs_it_when_a_holder_dies)
     }
 }
 
+TEST(five_members_have_a_checkpoint_and_the_standby_always_does)
+{
+    static const struct {
+        size_t members, redundancy, keepers;
+    } cases[] = { { 0, 2, 0 }, { 3, 0, 0 }, { 3, 1, 2 }, { 3, 4, 0 }, { 5, 1, 4 }, { 6, 2, 3 }, { 6, 5, 1 } };
+    uint32_t keepers[KAP_MEMBERS_MAX];
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        const struct kap_placement p = place(cases[i].members, cases[i].redundancy);
+        assert_int_equal(kap_placement_keepers(&p, KAP_STR("t"), keepers), cases[i].keepers);
+        for (size_t k = 0; k < cases[i].keepers; k++)
+            assert_false(kap_placement_runs(&p, KAP_STR("t"), kap_str(p.members[keepers[k]])));
+        if (cases[i].keepers)
+            assert_string_equal(p.members[keepers[0]], kap_placement_standby(&p, KAP_STR("t")));
+    }
+}
+
 TEST(with_a_copy_everywhere_there_is_no_standby)
 {
     const struct kap_placement everywhere = place(4, 0), enough = place(3, 3), nobody = place(0, 2);
@@ -164,6 +180,7 @@ int main(void)
         cmocka_unit_test(a_member_that_comes_takes_its_share_and_nothing_else_moves),
         cmocka_unit_test(a_member_that_dies_moves_only_what_it_had),
         cmocka_unit_test(the_standby_is_the_one_who_runs_it_when_a_holder_dies),
+        cmocka_unit_test(five_members_have_a_checkpoint_and_the_standby_always_does),
         cmocka_unit_test(with_a_copy_everywhere_there_is_no_standby),
         cmocka_unit_test(all_members_get_all_points_unless_they_may_select),
         cmocka_unit_test(tasks_are_spread_evenly),
