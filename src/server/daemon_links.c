@@ -218,6 +218,11 @@ static bool changes_together(void *ctx)
     return kap_handover_is_in_step(((const struct kap_daemon *)ctx)->handover);
 }
 
+static bool keeps_copies(void *ctx)
+{
+    return kap_cluster_placement(((const struct kap_daemon *)ctx)->cluster).redundancy > 0;
+}
+
 static bool are_divided(void *ctx)
 {
     const struct kap_placement p = kap_cluster_placement(((const struct kap_daemon *)ctx)->cluster);
@@ -284,6 +289,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->seeks = seeks;
     ret->gives = gives;
     ret->store_outputs = store_outputs;
+    ret->keeps_copies = keeps_copies;
     ret->saved = saved;
     ret->deleted = deleted;
     ret->in_step = changes_together;

@@ -251,6 +251,8 @@ void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, st
 int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def,
                            const struct kap_task_begin *from); /* see stream/engine/recovery.h */
 void kap_tasks_save_soon(struct kap_tasks *t);                 /* the tasks that were not saved since their start */
+/* Its checkpoint is so recent that a recovery has the later points. */
+bool kap_tasks_is_saved_recently(struct kap_tasks *t, struct kap_str id);
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id);
 uint64_t kap_definition_fingerprint(const struct kap_definition *def, const struct kap_graph *graph);
 

@@ -93,9 +93,11 @@ static bool on_opened(void *ctx, struct kap_held *held)
     struct start *s = ctx;
     take_change_lock(s);
     if (s->hold)
-        *held = (struct kap_held){
-            .hold = s->hold, .since = 1, .recovery = held->recovery, .position_ns = held->position_ns
-        };
+        *held = (struct kap_held){ .hold = s->hold,
+                                   .since = 1,
+                                   .recovery = held->recovery,
+                                   .position_ns = held->position_ns,
+                                   .is_outdated = held->is_outdated };
     if (!is_wanted(s))
         return false;
     if (held->hold && !kap_hold_complete(held))
@@ -134,9 +136,12 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
         kap_tasks_recall(t, def->id, fingerprint, &state, &changed);
     if (s->from.held.recovery)
         s->from.held.position_ns = kap_tasks_position(t, def, &s->from);
-    if (s->from.has_moved && def->type == KAP_TASK_STREAM && !kap_tasks_saved_position(t, def->id) &&
-        !kap_recovery_continues(s->from.held.recovery, s->from.held.position_ns))
-        kap_log(KAP_LOG_WARN, "task_store", "task continues without a checkpoint: it may have lost its state",
+    s->from.held.is_outdated = s->from.has_moved && def->type == KAP_TASK_STREAM &&
+                               !kap_tasks_is_saved_recently(t, def->id) &&
+                               !kap_recovery_continues(s->from.held.recovery, s->from.held.position_ns);
+    if (s->from.held.is_outdated)
+        kap_log(KAP_LOG_WARN, "task_store",
+                "task continues without a checkpoint, or with an old one: it may have lost its state",
                 kap_kv_n("task", def->id));
     if (s->from.has_moved && def->type == KAP_TASK_BATCH)
         s->from.queried_ns = KAP_MAX(kap_tasks_position(t, def, &s->from),

@@ -57,6 +57,7 @@ struct kap_tasks_options {
     /* Waits for a moment until the alert events and the points for InfluxDB so far are delivered or stored. Not on the loop.
      * May be NULL. */
     void (*store_outputs)(void *ctx);
+    bool (*keeps_copies)(void *ctx); /* Members may keep the checkpoints of tasks that they do not run. May be NULL. */
     /* A checkpoint was written. On the timer of the checkpoints. May be NULL. */
     void (*saved)(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
                   int64_t position_ns);
@@ -146,8 +147,8 @@ struct kap_task_begin {
 bool kap_tasks_fill(const struct kap_tasks *t);
 /* Starts a task that seeks. False: it has been stopped or started anew meanwhile, or the state is of an earlier run. */
 bool kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t sought_ns, const struct kap_task_begin *from);
-/* Ends a task that leaves, or that seeks although it is not placed here. The standby is to keep a checkpoint: it has refused
- * the first copy from the new member. */
+/* Ends a task that leaves, or that seeks although it is not placed here. A member that keeps copies is to keep its own
+ * checkpoint: it has refused the first copy from the new member. */
 void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool keeps_checkpoint);
 /* Input was missed: a running task is stopped, its state kept, and starts again; see kap_tasks_options.seeks. */
 void kap_tasks_seek_again(struct kap_tasks *t, struct kap_str id);

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
 
 #include <stdatomic.h>
@@ -72,6 +73,25 @@ int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id)
     return is_current ? position_ns : 0;
 }
 
+bool kap_tasks_is_saved_recently(struct kap_tasks *t, struct kap_str id)
+{
+    const int64_t span_ns = kap_input_log_unsaved_span(t->opt.checkpoint_interval_ns);
+    return kap_tasks_saved_position(t, id) &&
+           (!span_ns || kap_clock_wall(t->opt.clock) - kap_checkpoint_time(t->opt.checkpoints, id) <= span_ns);
+}
+
+/* The task has a new checkpoint in each interval, also if its state is empty or unchanged. So a member that takes it over can tell from
+ * the age of its copy whether it lacks points. */
+static bool is_always_saved(struct kap_tasks *t, struct kap_str id)
+{
+    struct kap_definition *def = t->opt.keeps_copies && t->opt.keeps_copies(t->opt.placed_ctx)
+                                     ? kap_tasks_get(t, KAP_DEFINITION_TASK, id)
+                                     : NULL;
+    const bool streams = def && def->type == KAP_TASK_STREAM;
+    kap_definition_unref(def);
+    return streams;
+}
+
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)
 {
     if (keeps(t))
@@ -116,7 +136,7 @@ void kap_tasks_pause(struct kap_tasks *t, struct kap_str id)
         t->opt.source_stop(t->opt.source_ctx, id);
     int64_t position_ns = 0;
     const bool executed = kap_engine_stop_saving(t->opt.engine, id, &state, &position_ns, &err) == KAP_OK;
-    if (executed && state.n == 0)
+    if (executed && state.n == 0 && !is_always_saved(t, id))
         kap_checkpoint_remove(t->opt.checkpoints, id);
     else if (executed)
         kap_tasks_keep(t, id, r.graph, kap_buf_str(&state), position_ns);
@@ -152,7 +172,7 @@ static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint6
     KAP_TRY(kap_checkpoint_begin(t->opt.checkpoints, id, graph, &wr.w, err));
     const struct kap_save_sink sink = { .part = write_part, .ctx = &wr, .ret_position_ns = ret_position_ns };
     const enum kap_status st = kap_engine_task_save_to(t->opt.engine, id, &sink, &gone);
-    if (st == KAP_OK && wr.bytes)
+    if (st == KAP_OK && (wr.bytes || is_always_saved(t, id)))
         return kap_checkpoint_end(wr.w, *ret_position_ns, temporary, err);
     kap_checkpoint_drop(wr.w);
     if (wr.failed)
@@ -176,7 +196,7 @@ static bool begin_saving(struct kap_tasks *t, struct kap_str id, bool also_uncha
     struct kap_error err;
     *ret = (struct saving){ .id = id, .running = kap_tasks_running(t, id) };
     ret->moves = ret->running.graph == 0 ? 0 : kap_engine_task_moves(t->opt.engine, id);
-    if (ret->moves == 0 || (ret->moves == ret->running.saved_moves && !also_unchanged))
+    if (ret->moves == 0 || (ret->moves == ret->running.saved_moves && !also_unchanged && !is_always_saved(t, id)))
         return false;
     ret->status = write_state(t, id, ret->running.graph, &ret->temporary, t->opt.saved ? &ret->state : NULL,
                               &ret->position_ns, &err);

@@ -3,6 +3,7 @@
 
 usage: test_once.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import collections
 import http.server
 import itertools
 import json
@@ -13,11 +14,19 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, kill_together, soak_only, wait_for, wait_one_view, wait_probes  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_for, wait_one_view, wait_probes  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 POST = "stream|from().measurement('m')|httpPost('%s').codeField('code')|window().period(1h).every(1ms)|httpOut('out')"
+OUT = "|influxDBOut().database('out').measurement('%s').flushInterval(100ms)"
+INFLUXDB = '''
+[[influxdb]]
+  enabled = true
+  name = "x"
+  urls = ["%s"]
+  disable-subscriptions = true
+'''
 QUERY = '''batch
     |query('SELECT value FROM d.r.m').period(1s).every(1s)
     |log()
@@ -149,48 +158,88 @@ class Once(unittest.TestCase):
         wait_for('the last request', lambda: 6 in self.posted(sink))
         self.assertEqual(self.posted(sink), list(range(7)))
 
-    @soak_only
-    def test_a_task_that_loses_its_state_repeats_no_request(self):
-        """The survivor has no checkpoint, and replays 31 s of its input log. So its sums differ from those that were posted."""
-        cluster = Cluster(BUILD, config='[task]\n  snapshot-interval = "1s"\n')
-        self.addCleanup(cluster.__exit__, None, None, None)
-        for member in cluster.members:
-            member.set_task_redundancy(1)
-        wait_one_view(cluster.start().join().members)
-        sink, first = self.sink(), cluster.members[0]
-        first.post('/tasks', {'id': 'task', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
-                              f"stream|from()|cumulativeSum('v').as('v')|httpPost('{sink.url}')"})
-        for n in range(1, 71):
-            first.write(f'm v=1 {n}\n', 'd', 'r', 's')
-            time.sleep(0.5)
-        wait_for('the requests', lambda: len(sink.all()) == 70)
-        survivor, = (m for m in cluster.members if not (m.folder / 'data/checkpoints/task.checkpoint').exists())
-        kill_together([m for m in cluster.members if m is not survivor])
-        survivor.write('m v=1 71\n', 'd', 'r', 's')
-        survivor.write('m v=1000 72\n', 'd', 'r', 's')
-        wait_for('the last request', lambda: self.posted(sink)[-1] > 1000, 30)
-        self.assertLess(self.posted(sink)[-1], 1071, 'the task has lost state')
-        self.assertEqual(len(sink.all()), 72)
+    def start_pair(self, script):
+        """Returns the member that runs the task, and the other one. That one would replay 31 s of its input log.
+        `self.written` gets the lines for InfluxDB."""
+        self.written = []
 
-    @soak_only
-    def test_a_task_without_state_posts_a_correction_that_arrives_while_it_moves(self):
-        """The corrected point is older than the 31 s that the next member replays."""
-        cluster = Cluster(BUILD, ('serverA', 'serverB'), '[task]\n  snapshot-interval = "1s"\n')
+        def influxdb(request):
+            self.written += request.body.decode().splitlines() if request.path.startswith('/write') else []
+            return 204
+        influx = Endpoint(influxdb)
+        self.addCleanup(influx.close)
+        cluster = Cluster(BUILD, ('serverA', 'serverB'), f'[task]\n  snapshot-interval = "1s"\n{INFLUXDB % influx.url}  compression = "none"\n')
         self.addCleanup(cluster.__exit__, None, None, None)
         for member in cluster.members:
             member.set_task_redundancy(1)
         wait_one_view(cluster.start().join().members)
-        sink = self.sink()
-        cluster.members[0].post('/tasks', {'id': 'task', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
-                                           f"stream|from()|httpPost('{sink.url}')"})
+        cluster.members[0].post('/tasks', {'id': 'task', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
         owner, = wait_for('the task runs', lambda: [m for m in cluster.members if m.running()])
         other, = (m for m in cluster.members if m is not owner)
+        return owner, other
+
+    def values(self, measurement):
+        """All values that InfluxDB has got for each second."""
+        found = collections.defaultdict(set)
+        for name, field, ns in map(str.split, list(self.written)):
+            if name == measurement:
+                found[int(ns) // 10**9].add(float(field[2:]))
+        return found
+
+    @soak_only
+    def test_a_task_that_loses_its_state_repeats_no_output_with_other_values(self):
+        sink, looped = self.sink(), self.sink()
+        owner, other = self.start_pair(f"""var points = stream|from()
+            var sums = points|cumulativeSum('v').as('v')
+            sums|httpPost('{sink.url}')
+            sums|kapacitorLoopback().database('looped').retentionPolicy('r')
+            sums{OUT % 'sums'}
+            points{OUT % 'points'}
+            points|eval(lambda: float(count())).as('v'){OUT % 'counts'}
+            points|window().period(4s).every(2s).align()|sum('v').as('v'){OUT % 'windows'}""")
+        other.post('/tasks', {'id': 'reader', 'dbrps': [{'db': 'looped', 'rp': 'r'}], 'status': 'enabled',
+                              'script': f"stream|from()|httpPost('{looped.url}')"})
+        for n in range(1, 71):
+            other.write(f'm v=1 {n}\n', 'd', 'r', 's')
+            time.sleep(0.5)
+        wait_for('the outputs', lambda: len(sink.all()) == len(looped.all()) == len(self.values('sums')) == 70)
+        owner.kill()
+        other.write('m v=1 71\nm v=1 72\n', 'd', 'r', 's')
+        time.sleep(1)  # for a copy that was on its way
+        (other.folder / 'data/checkpoints/task.checkpoint').unlink()
+        wait_for('the tasks move', lambda: other.running() == {'task', 'reader'}, 30)
+        other.write('m v=1000 73\n', 'd', 'r', 's')
+        wait_for('the last outputs', lambda: all(self.posted(s)[-1] > 1000 for s in (sink, looped)) and
+                 all(73 in self.values(name) for name in ('sums', 'points', 'counts')))
+        self.assertLess(self.posted(sink)[-1], 1072, 'the task has lost state')
+        self.assertIn('it may have lost its state', other.log.read_text())
+        self.assertEqual(len(sink.all()), 73)
+        self.assertEqual(self.posted(looped)[:-1], list(range(1, 71)))
+        for name in ('sums', 'counts'):
+            self.assertEqual({n: v for n, v in self.values(name).items() if n < 73}, {n: {n} for n in range(1, 71)})
+        self.assertEqual(self.values('points'), {n: {1} for n in range(1, 73)} | {73: {1000}})
+        self.assertEqual(self.values('windows'), {n: {min(n - 1, 4)} for n in range(2, 73, 2)})
+
+    def check_a_move_after_a_pause(self, nodes, expected):
+        """The task gets its first point more than 31 s before it moves, and then a correction of it."""
+        sink = self.sink()
+        owner, other = self.start_pair(f"stream|from(){nodes}|httpPost('{sink.url}'){OUT % 'out'}")
         other.write('m v=1 1\n', 'd', 'r', 's')
         time.sleep(33)
         owner.kill()
         other.write('m v=2 1\nm v=3 2\n', 'd', 'r', 's')
-        wait_for('the last request', lambda: 3 in self.posted(sink), 30)
-        self.assertEqual(self.posted(sink), [1, 2, 3])
+        wait_for('the last point', lambda: 2 in self.values('out'), 30)
+        self.assertEqual(self.posted(sink), expected)
+        self.assertEqual(self.values('out'), {1: set(expected[:2]), 2: {expected[2]}})
+        self.assertNotIn('it may have lost its state', other.log.read_text())
+
+    @soak_only
+    def test_a_task_without_state_loses_no_output_when_it_moves_after_a_pause(self):
+        self.check_a_move_after_a_pause('', [1, 2, 3])
+
+    @soak_only
+    def test_a_task_with_state_loses_no_output_when_it_moves_after_a_pause(self):
+        self.check_a_move_after_a_pause("|cumulativeSum('v').as('v')", [1, 3, 6])
 
     def test_a_request_in_progress_is_not_repeated_when_the_leader_is_killed(self):
         """The task runs on the two followers only, so one of them makes the request."""
@@ -244,13 +293,7 @@ class Once(unittest.TestCase):
     def test_one_replica_asks_and_all_get_the_rows(self):
         influx = CountingInfluxDB()
         self.addCleanup(influx.server.shutdown)
-        self.make(f'''
-[[influxdb]]
-  enabled = true
-  name = "x"
-  urls = ["{influx.url}"]
-  disable-subscriptions = true
-''')
+        self.make(INFLUXDB % influx.url)
         start, began = len(influx.ranges), time.monotonic()  # before the task, as queries that are late come in a burst
         self.define(QUERY, 'batch')
         wait_for('five queries', lambda: len(influx.ranges) >= start + 5)

@@ -462,7 +462,8 @@ class Recovery(unittest.TestCase):
         """The hosts have all sequences of levels and steps of time, with up to three points before the kill and two after it."""
         sink, points = self.sink(), list(itertools.product((0, 1), (-1, 0, 1)))
         changes = ALERT % sink.url
-        owner, other = self.make_with_one_replica(changes + '\n' + changes.replace('.stateChangesOnly()', '').replace("id('", "id('all "))
+        each = changes.replace('.stateChangesOnly()', '').replace("id('", "id('all ").replace('|alert()', "|httpOut('out')|alert()")
+        owner, other = self.make_with_one_replica(changes + '\n' + each)
         wait_one_view(self.members)
         cases = [(before, after) for n in (1, 2, 3) for before in itertools.product(points, repeat=n) for after in itertools.product(points, repeat=2)]
         hosts = dict(enumerate(random.Random(os.environ.get('KAP_SEED', 1)).sample(cases, 150)))
@@ -488,7 +489,6 @@ class Recovery(unittest.TestCase):
             write(0, i)
         wait_for('the alerts before the kill', lambda: received() == expected)
         wait_delivered(self.members)
-        time.sleep(0.1)  # KAP_POSITION_AHEAD_NS
         owner.kill()
         for i in range(2):
             write(1, i)

@@ -74,6 +74,7 @@ struct kap_held {
     const struct kap_recovery *recovery; /* points from before the restart; stays the caller's; NULL: none */
     int64_t position_ns;                 /* of the task's own checkpoint in the input log; 0: not known */
     int64_t complete_after_ns;           /* of that log, see kap_input_log_stats; 0: not known */
+    bool is_outdated; /* the task has run elsewhere between that checkpoint and the recovery's first point */
 };
 
 struct kap_task_options {

@@ -8,6 +8,7 @@
 #include "base/timeouts.h"
 #include "stream/engine/core.h"
 #include "stream/runtime/point_set.h"
+#include "stream/runtime/reach.h"
 
 #include <stdatomic.h>
 
@@ -15,6 +16,7 @@
 #define READ_NS (10 * KAP_MINUTE) /* for older points it is not known whether they were read from InfluxDB */
 /* Older points get no outputs, as their responses may be forgotten before the task asks for them. */
 #define MADE_UP_NS (KAP_RESPONSE_NS - KAP_MINUTE)
+#define USUAL_INTERVAL_NS (10 * KAP_S) /* between two points of a series, as with Telegraf */
 #define PARSED_BYTES (128u << 20)
 
 struct record {
@@ -31,7 +33,7 @@ struct kap_recovery {
     size_t n, cap, bytes;
     uint32_t last_series_id; /* the highest one */
     bool has_moved;
-    int64_t after_ns; /* see kap_recovery_finish() */
+    int64_t after_ns; /* it has all points of the log after this position */
     /* By series: the place of its last point that is dated before the previous one. NULL: there is no such point. */
     uint64_t *stepped_back;
     bool is_missed;                  /* see kap_recovery_of_missed() */
@@ -130,6 +132,7 @@ size_t kap_recovery_finish(struct kap_recovery *r, int64_t after_ns)
     size_t points = 0;
     r->after_ns = after_ns;
     if (r->ndropped) {
+        r->after_ns = r->v[r->ndropped - 1].time_ns;
         r->n -= r->ndropped;
         memmove(r->v, r->v + r->ndropped, r->n * sizeof *r->v);
         kap_log(KAP_LOG_WARN, "engine", "tasks may lack the oldest points since their checkpoints: there are too many",
@@ -154,17 +157,12 @@ int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_h
     for (size_t i = 0; i < t->ningress_dbs; i++)
         if (t->ingress_dbs[i]->has_statistics)
             return 0;
-    return KAP_MAX(held->complete_after_ns, r->ndropped ? r->v[0].time_ns : r->after_ns);
-}
-
-static bool has_all_after(const struct kap_recovery *r, int64_t position_ns)
-{
-    return !r->ndropped && position_ns >= r->after_ns;
+    return KAP_MAX(held->complete_after_ns, r->after_ns);
 }
 
 bool kap_recovery_continues(const struct kap_recovery *r, int64_t position_ns)
 {
-    return r && r->has_moved && position_ns && has_all_after(r, position_ns);
+    return r && r->has_moved && position_ns && position_ns >= r->after_ns;
 }
 
 int64_t kap_recovery_position(const struct kap_recovery *r)
@@ -284,12 +282,13 @@ static bool reads_database(const struct kap_task *t, const struct record *record
     return false;
 }
 
-/* The input log has the position of an entry, and not its time. It notes a gap where they differ by more than usual. */
+/* The input log has the position of an entry, and not its time. It notes a gap where they differ. */
 static void note_entry(struct kap_shard *s, const struct kap_held *held, int64_t position_ns)
 {
-    const bool is_close = held->complete_after_ns && position_ns > held->complete_after_ns;
-    s->entry_from_ns = is_close ? position_ns - KAP_POSITION_AHEAD_NS : 0;
-    s->entry_until_ns = position_ns;
+    if (!s->replay.since_ns) /* A result leaves its node only with the next point. */
+        s->replay.since_ns = position_ns + USUAL_INTERVAL_NS;
+    s->replay.position_ns = position_ns;
+    s->replay.is_entry_time = held->complete_after_ns && position_ns > held->complete_after_ns;
 }
 
 /* False: the task has failed. */
@@ -336,33 +335,16 @@ static inline bool reads_series(const struct kap_task *t, const struct kap_line_
     return by_id[p->series_id] == WANTED;
 }
 
-/* The nodes are not prepared as for a checkpoint, as that would wait for UDFs. */
-static bool has_state(struct kap_shard *s)
-{
-    KAP_AUTO_BUF struct kap_buf state = { 0 };
-    kap_shard_save_begin(s);
-    while (!kap_shard_save_part(s, INT64_MAX, &state))
-        continue;
-    kap_shard_save_end(s);
-    return state.n > 0;
-}
-
 static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, int64_t until_ns)
 {
     const struct kap_recovery *r = held->recovery;
     KAP_AUTO_FREE uint8_t *by_id = KAP_ARRAY(uint8_t, (size_t)r->last_series_id + 1);
     const int64_t after_ns = KAP_MAX(held->position_ns, held->read ? kap_clock_wall(w->engine->clock) - READ_NS : 0);
-    bool may_be_stateless = t->shard->has_gap = t->shard->has_replicas && !has_all_after(r, held->position_ns);
     for (size_t k = 0; k < r->n; k++) {
         const struct record *record = &r->v[k];
         if (record->time_ns <= after_ns || !reads_database(t, record))
             continue;
         kap_progress_made();
-        /* A task without state has no checkpoint, and lacks nothing. That matters for the points that no replica may have had. */
-        if (may_be_stateless && is_within(r, k, KAP_MOVE_NS)) {
-            t->shard->has_gap = has_state(t->shard);
-            may_be_stateless = false;
-        }
         if (!feed_time(w, t, phase_of(held, k), record->time_ns))
             return;
         for (size_t i = 0; i < record->batch.n; i++)
@@ -373,6 +355,24 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
     (void)feed_time(w, t, KAP_RECOVERY_MOVED, until_ns);
 }
 
+/* The position alone shows no gap, as it stays while a task gets no points. */
+static bool has_gap(const struct kap_held *held)
+{
+    return held->position_ns < held->recovery->after_ns && (held->is_outdated || held->recovery->ndropped);
+}
+
+static void replay(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, int64_t until_ns)
+{
+    KAP_AUTO_FREE int64_t *reach_ns = t->shard->has_replicas && has_gap(held)
+                                          ? kap_reach_by_node(t->shard->graph, USUAL_INTERVAL_NS)
+                                          : NULL;
+    t->shard->replay.since_ns = 0;
+    t->shard->replay.reach_ns = reach_ns;
+    feed_checkpoint(w, t, held, until_ns);
+    if (t->shard)
+        t->shard->replay.reach_ns = NULL;
+}
+
 void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, int64_t until_ns)
 {
     if (!held->recovery || !t->shard)
@@ -381,5 +381,5 @@ void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct ka
         for (size_t i = 0; i < held->recovery->n; i++)
             kap_worker_feed(w, t, &held->recovery->v[i].batch);
     else if (held->position_ns)
-        feed_checkpoint(w, t, held, until_ns);
+        replay(w, t, held, until_ns);
 }

@@ -1,7 +1,7 @@
 #include "stream/nodes/alert_impl.h"
 
 #include "base/mem.h"
-#include "stream/nodes/stats.h"
+#include "stream/runtime/plan.h"
 #include "stream/runtime/run.h"
 #include "stream/runtime/services.h"
 
@@ -281,27 +281,32 @@ static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *
 enum replayed { MAY_BE_SENT, WAS_SENT, IS_NEW };
 
 /* In a cluster an event has the time of its entry. That orders a replayed event and the topic's, whatever the times of their points
- * are. The log would drop a new one as well unless it is marked, as the output IDs of a task that has just started are too low. */
-static enum replayed place_in_log(struct kap_node *n, const struct state *s, const struct kap_group *kg,
-                                  struct kap_event *ev)
+ * are. It does not below a node that waits, which may emit at another entry in a recovery. */
+static bool has_entry(const struct kap_node *n)
 {
-    const struct kap_shard *first = n->shard->first;
-    if (!kap_node_has_replicas(n) || !kap_emits_in_recovery(kap_node_graph(n)->parents[0]))
-        return MAY_BE_SENT;
-    const struct latest stored = stored_of(n, s, kg, ev->id);
-    ev->sequence = (uint64_t)first->entry_until_ns;
+    return kap_node_has_replicas(n) && !kap_plan(kap_node_graph(n))->waits;
+}
+
+static enum replayed compare_entries(const struct kap_shard *first, struct latest stored)
+{
     if (!stored.is_of_run || !stored.raised_ns)
         return MAY_BE_SENT;
-    ev->is_of_entry = first->entry_from_ns > stored.raised_ns;
-    return ev->is_of_entry ? IS_NEW : first->entry_until_ns < stored.raised_ns ? WAS_SENT : MAY_BE_SENT;
+    if (first->replay.position_ns < stored.raised_ns)
+        return WAS_SENT;
+    return first->replay.is_entry_time && first->replay.position_ns > stored.raised_ns ? IS_NEW : MAY_BE_SENT;
 }
 
 bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                         const struct kap_alert_verdict *v, struct kap_event *ev)
 {
     const struct latest known = known_of(n, s, kg, ev->id);
-    const enum replayed place = place_in_log(n, s, kg, ev);
     const bool are_stored = kap_node_services(n)->alerts_are_stored;
+    enum replayed place = MAY_BE_SENT;
+    if (has_entry(n)) {
+        place = compare_entries(n->shard->first, stored_of(n, s, kg, ev->id));
+        ev->sequence = (uint64_t)n->shard->first->replay.position_ns;
+        ev->is_of_entry = place == IS_NEW; /* The log would drop it, as the output IDs of a new replica are too low. */
+    }
     if (n->shard->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
         of->is_past_topic |= place == IS_NEW || (place == MAY_BE_SENT && is_unsent(n, v, &known));
     if (of->is_past_topic)

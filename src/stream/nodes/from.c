@@ -471,6 +471,11 @@ static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx,
         fn(ctx, cfg->where);
 }
 
+static bool waits(const struct kap_graph_node *node)
+{
+    return ((const struct kap_from *)node->config)->lateness_ns > 0;
+}
+
 static const struct kap_node_run run = {
     .progress = kap_stop_progress,
     .drops = "another database, policy or measurement, or the where() condition was false",
@@ -480,6 +485,7 @@ static const struct kap_node_run run = {
     .point = point,
     .rows = rows,
     .timer = timer,
+    .waits = waits,
     .finish = finish,
     .save = save,
     .load = load,

@@ -1,6 +1,6 @@
 #include "stream/nodes/stats.h"
-#include "stream/nodes/from.h"
 #include "stream/nodes/nodes.h"
+#include "stream/runtime/plan.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
@@ -176,15 +176,13 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     return kap_snap_end(&r, err);
 }
 
-bool kap_emits_in_recovery(const struct kap_graph_node *node)
+/* Whether the node emits the same in a recovery as it has live, and for the same points. Nodes that wait for the clock or for a
+ * response do not, nor do those with outputs. Their counts would be too low, and a deadman would alert. */
+static bool emits_in_recovery(const struct kap_graph_node *node)
 {
-    for (; node->nparents == 1; node = node->parents[0]) {
-        const struct kap_node_run *run = node->type->run;
-        const bool waits = node->type == &kap_node_from ? ((const struct kap_from *)node->config)->lateness_ns > 0
-                                                        : run && (run->timer || run->wake);
-        if (waits || (run && run->on_past != KAP_PAST_RUNS))
+    for (; node->nparents == 1; node = node->parents[0])
+        if (kap_plan(node)->waits || (node->type->run && node->type->run->on_past != KAP_PAST_RUNS))
             return false;
-    }
     return node->type == &kap_node_stream;
 }
 
@@ -193,7 +191,7 @@ bool kap_stats_go_on(const struct kap_node *n, const struct kap_graph_node *stat
     const struct config *c = stats->config;
     const int64_t now_ns = kap_node_now(n);
     return now_ns >= saved_ns && (now_ns - saved_ns <= c->interval_ns / 100 ||
-                                  (kap_node_gets_input_since(n, saved_ns) && kap_emits_in_recovery(c->source)));
+                                  (kap_node_gets_input_since(n, saved_ns) && emits_in_recovery(c->source)));
 }
 
 int64_t kap_stats_interval(const struct kap_graph_node *node)

@@ -20,8 +20,4 @@ const struct kap_graph_node *kap_stats_source(const struct kap_graph_node *node)
  * points since then, or if the task was away for a hundredth of an interval at most, as in a reload on a single server. */
 bool kap_stats_go_on(const struct kap_node *n, const struct kap_graph_node *stats, int64_t saved_ns);
 
-/* Whether the node emits the same in a recovery as it has live, and for the same points. Nodes that wait for the clock or for a
- * response do not, nor do those with outputs. Their counts would be too low, and a deadman would alert. */
-bool kap_emits_in_recovery(const struct kap_graph_node *node);
-
 #endif

@@ -9,16 +9,23 @@ static int64_t add_ns(int64_t a, int64_t b)
     return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
 }
 
+static bool waits(const struct kap_graph_node *node, const struct kap_node_run *run)
+{
+    return run->waits ? run->waits(node) : (run->timer || run->wake) && run->on_past != KAP_PAST_PASSES;
+}
+
 static void plan_from_parents(const struct kap_graph_node *node, struct kap_plan *plan)
 {
     const struct kap_node_run *run = node->type->run;
     plan->ends_groups = run && run->ends_groups && run->ends_groups(node);
+    plan->waits = run && waits(node, run);
     plan->span_ns = node->nparents ? 0 : INT64_MAX;
     for (size_t i = 0; i < node->nparents; i++) {
         const struct kap_plan *parent = kap_plan(node->parents[i]);
         plan->interval_ns = KAP_MAX(plan->interval_ns, parent->interval_ns);
         plan->span_ns = KAP_MAX(plan->span_ns, parent->span_ns);
         plan->ends_groups |= parent->ends_groups;
+        plan->waits |= parent->waits;
     }
     if (run && run->interval_ns)
         plan->interval_ns = add_ns(plan->interval_ns, run->interval_ns(node));

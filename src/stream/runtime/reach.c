@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "lang/lambda/expr.h"
+#include "lang/lambda/functions.h"
 #include "stream/runtime/plan.h"
 
 #include <math.h>
@@ -39,28 +40,41 @@ static int64_t from_parents(const struct kap_graph_node *node, const int64_t *re
     return ns;
 }
 
-static void find_sigma(void *ctx, const struct kap_expr *e)
+struct functions {
+    bool has_sigma, has_state;
+};
+
+static void find_functions(void *functions, const struct kap_expr *e)
 {
+    struct functions *found = functions;
     if (!e || e->kind == KAP_EXPR_LITERAL)
         return;
-    *(bool *)ctx |= e->kind == KAP_EXPR_CALL && kap_str_is(e->name, "sigma");
-    find_sigma(ctx, e->left);
-    find_sigma(ctx, e->right);
+    const struct kap_lambda_fn *fn = e->kind == KAP_EXPR_CALL ? kap_lambda_fn_find(e->name) : NULL;
+    found->has_sigma |= fn && kap_str_is(e->name, "sigma");
+    found->has_state |= fn && fn->flags & KAP_FN_STATE;
+    find_functions(found, e->left);
+    find_functions(found, e->right);
     for (size_t i = 0; i < e->nargs; i++)
-        find_sigma(ctx, e->args[i]);
+        find_functions(found, e->args[i]);
 }
 
 /* Most nodes reset their expressions at each batch; those that learn do not. */
+static struct functions lasting_functions(const struct kap_graph_node *node)
+{
+    const struct kap_node_run *run = node->type->run;
+    struct functions found = { 0 };
+    if (run->expressions && (run->learn || node->parents[0]->edge == KAP_EDGE_STREAM))
+        run->expressions(node, find_functions, &found);
+    return found;
+}
+
 static struct kap_node_reach own_reach(const struct kap_graph_node *node)
 {
     const struct kap_node_run *run = node->type->run;
     struct kap_node_reach own = { 0 };
-    bool has_sigma = false;
     if (run->reach)
         run->reach(node, &own);
-    if (run->expressions && (run->learn || node->parents[0]->edge == KAP_EDGE_STREAM))
-        run->expressions(node, find_sigma, &has_sigma);
-    if (has_sigma) {
+    if (lasting_functions(node).has_sigma) {
         own.ns = KAP_MAX(own.ns, SIGMA_NS);
         own.points = KAP_MAX(own.points, SIGMA_POINTS);
     }
@@ -112,6 +126,21 @@ struct kap_graph_reach kap_graph_reach_lost(struct kap_graph *g, int64_t interva
 struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval_ns)
 {
     return reach_of(g, interval_ns, true, NULL);
+}
+
+int64_t *kap_reach_by_node(struct kap_graph *g, int64_t interval_ns)
+{
+    struct kap_graph_reach all = { 0 };
+    kap_plan_make(g);
+    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
+    int64_t *reaches = KAP_ARRAY(int64_t, g->n + 1);
+    for (size_t i = 0; i < 2 * g->n; i++) {
+        const struct kap_graph_node *node = sorted[i % g->n];
+        add_node(node, interval_ns, true, NULL, reaches, &all);
+        if (node->type->run && (own_reach(node).unlimited || lasting_functions(node).has_state))
+            reaches[node->index] = INT64_MAX;
+    }
+    return reaches;
 }
 
 /* Below a shift the time of a message does not show how much of the past it has. */

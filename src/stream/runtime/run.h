@@ -105,11 +105,14 @@ struct kap_shard {
     bool follows; /* a node wants to know the steps of messages */
     bool watched; /* the present message is timed, followed or recovered */
     enum kap_recovery_phase recovery;
-    bool is_overtaken; /* in a recovery: a later point of the present one's series has an earlier time */
-    bool has_gap;      /* in a recovery: it lacks the first points after the checkpoint; of the first */
-    bool overlaps;     /* see kap_held.overlaps; of the first */
-    /* In a recovery, of the first: the time of the present point's entry is within these two. The first is 0 if it is not known. */
-    int64_t entry_from_ns, entry_until_ns;
+    bool is_overtaken;       /* in a recovery: a later point of the present one's series has an earlier time */
+    bool overlaps;           /* see kap_held.overlaps; of the first */
+    struct {                 /* in a recovery; of the first */
+        int64_t position_ns; /* of the present point */
+        bool is_entry_time;  /* that is the time of its entry too; else the time may be earlier */
+        int64_t *reach_ns;   /* see kap_reach_by_node(); NULL: the task lacks no points after its checkpoint */
+        int64_t since_ns;    /* the position from which these times count */
+    } replay;
     int64_t complete_after_ns; /* see kap_node_gets_input_since(); 0: there is no such time */
     int64_t queried_ns;        /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */
     int64_t tick_ns;           /* of a batch task: that of the answer which it processes; 0: there is none */
