@@ -1,3 +1,4 @@
+#include "base/mem.h"
 #include "protocol/members/placement.h"
 #include "base/random.h"
 #include "test.h"
