@@ -13,10 +13,11 @@
 
 enum { KAP_DAMAGE_KEPT = 50 };
 
-/* A kill or a full disk interrupts a write only between two pages. A file that ends within a record at another size was cut. */
+/* A kill or a full disk interrupts a write only between two pages. A file that ends within a record at another size was cut.
+ * So was an empty segment, as a segment gets its name only when it has its first line. */
 static inline bool kap_may_be_interrupted(uint64_t file_bytes)
 {
-    return file_bytes % 4096 == 0;
+    return file_bytes > 0 && file_bytes % 4096 == 0;
 }
 
 /* Once, at the start of a server. Without it, or after a call with NULL, damage is only logged. */
