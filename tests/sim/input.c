@@ -678,6 +678,46 @@ static void a_former_leader_hears_only_a_follower_of_the_next(void **state)
     }
 }
 
+/* The leader is back when most members have answered the next one's claim. The last member hears the leader first, and stays with it. */
+static void the_leader_returns_during_a_claim(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(6); seed++) {
+        struct members *m = fed(seed, 5, seed % 2 ? MEMBERS_SUBSCRIPTION : MEMBERS_BALANCER);
+        members_run(m, 3 * KAP_S + (int64_t)seed * 7 * KAP_MS);
+        assert_int_equal(members_leader(m), 0);
+        members_partition(m, 1);
+        members_run(m, 3700 * KAP_MS);
+        for (int i = 1; i < 4; i++)
+            members_stall(m, i, 4, 900 * KAP_MS);
+        members_run(m, 400 * KAP_MS);
+        members_partition(m, 0);
+        members_run(m, 2 * KAP_S);
+        assert_true(members_are_united(m));
+        judge(m, "the leader returns during a claim", 7 * KAP_S);
+    }
+}
+
+/* A partition ends, and the leader of the smaller side hears of the larger one before its follower does. */
+static void a_follower_joins_the_view_that_its_leader_has_joined(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(4); seed++) {
+        struct members *m = fed(seed, 5, MEMBERS_SUBSCRIPTION);
+        members_partition(m, 3);
+        members_run(m, 6 * KAP_S);
+        for (int i = 0; i < 3; i++) { /* The view of the smaller side gets the higher number. */
+            members_away(m, STOP, 1, KAP_S);
+            members_run(m, 3 * KAP_S + (int64_t)seed * 7 * KAP_MS);
+        }
+        for (int i = 0; i < 5; i++)
+            if (i != 1)
+                members_stall(m, i, 1, 1200 * KAP_MS);
+        members_partition(m, 0);
+        members_run(m, 2500 * KAP_MS);
+        assert_true(members_are_united(m));
+        judge_as(m, "a follower joins after its leader", 0, false);
+    }
+}
+
 /* In different parts of the world. */
 static void far_apart(void **state)
 {
@@ -965,6 +1005,8 @@ int main(int argc, char **argv)
         TEST(a_restarted_member_joins_through_a_third_one),
         TEST(all_are_killed_and_started_in_turn),
         TEST(a_former_leader_hears_only_a_follower_of_the_next),
+        TEST(the_leader_returns_during_a_claim),
+        TEST(a_follower_joins_the_view_that_its_leader_has_joined),
         TEST(far_apart),
         TEST(each_member_answers_at_once),
         TEST(kept_and_sent_again),

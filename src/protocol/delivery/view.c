@@ -268,7 +268,8 @@ static void follow_claim(struct kap_delivery *d, struct peer *from)
 {
     const uint64_t number = from->view.claims, last = from->view.claims_after;
     from->view.claims = 0;
-    if (d->view.role == OUTSIDE || number < d->view.number ||
+    const bool is_over = number < from->contact.status.number; /* That member has continued without this one. */
+    if (d->view.role == OUTSIDE || is_over || number < d->view.number ||
         (number == d->view.number && from->contact.process <= d->view.leader) || !view_has(d, from->contact.process))
         return;
     if (d->view.role == LEADS)
@@ -309,17 +310,31 @@ void view_on_tail(struct kap_delivery *d, struct peer *from, struct reader *r)
     from->view.fits_at = d->now;
 }
 
+/* The member has heard this one since the claim, and still follows another leader, which this one hears too. So it will not answer. */
+static bool declines_claim(struct kap_delivery *d, const struct peer *p)
+{
+    const struct peer *leader = peer_of_process(d, p->contact.status.leader);
+    return p->contact.heard_at - p->contact.late_ns > d->view.changed_at && leader &&
+           leader->contact.status.role == LEADS && liveness(d, leader) == KAP_HEARD;
+}
+
+/* A majority does not wait for the members that decline. Their leader gives way only to another leader, so both would stand still. */
 static void lead_when_answered(struct kap_delivery *d)
 {
     struct view_member members[KAP_MEMBERS_MAX];
-    const size_t n = without_gone(d, members);
+    const size_t asked = without_gone(d, members);
+    size_t n = 0;
     ask_for_tails(d);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < asked; i++) {
         const struct peer *p = peer_of_process(d, members[i].process);
-        if (members[i].process != d->process && (!p || p->view.claim != d->view.number) &&
-            has_rule(d, KAP_DELIVERY_CLAIM_ANSWERS))
+        if (members[i].process == d->process || (p && p->view.claim == d->view.number) ||
+            !has_rule(d, KAP_DELIVERY_CLAIM_ANSWERS))
+            members[n++] = members[i];
+        else if (!p || !declines_claim(d, p))
             return;
     }
+    if (n < asked && 2 * n <= d->nlisted + 1)
+        return;
     memcpy(d->view.members, members, n * sizeof *members);
     d->view.n = n;
     for (size_t i = 0; i < n; i++) {
@@ -332,10 +347,11 @@ static void lead_when_answered(struct kap_delivery *d)
 
 /* ---- outside of a view ---- */
 
+/* A leader that has joined another view reports the size of that one. With it, its former followers would see no reason to join too. */
 size_t view_size(const struct kap_delivery *d)
 {
     for (size_t i = 0; i < d->npeers && d->view.role == FOLLOWS; i++)
-        if (d->peers[i].contact.process == d->view.leader)
+        if (d->peers[i].contact.process == d->view.leader && d->peers[i].contact.status.role != FOLLOWS)
             return d->peers[i].contact.status.size;
     size_t n = d->view.role != OUTSIDE;
     for (size_t i = 0; i < d->npeers; i++)
