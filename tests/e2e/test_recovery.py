@@ -136,6 +136,27 @@ class Recovery(unittest.TestCase):
         self.points(21, 21, [owner])
         self.expect_count(21, [owner])
 
+    def check_leaving_during_a_restart_of_all(self, leave):
+        """Only the last member has the later points. It leaves while it waits for the first one, which stays down."""
+        first, second, last = self.make(COUNT, names=('serverA', 'serverB', 'serverC'))
+        self.points(1, 10)
+        first.stop()
+        second.stop()
+        self.points(11, 20, [last])
+        last.stop()
+        second.start()
+        last.start()
+        leave(second, last)
+        self.await_task([second])
+        self.points(21, 21, [second])
+        self.expect_count(21, [second])
+
+    def test_a_member_that_is_stopped_during_a_restart_of_all_hands_its_state_over(self):
+        self.check_leaving_during_a_restart_of_all(lambda _, last: self.assertEqual(last.stop(), 0))
+
+    def test_a_member_that_is_removed_during_a_restart_of_all_hands_its_state_over(self):
+        self.check_leaving_during_a_restart_of_all(lambda other, last: other.client('kapacitor-ctl', 'member', 'remove', last.member_id))
+
     def test_all_are_killed_after_a_checkpoint_and_again(self):
         self.make(COUNT, '[task]\n  snapshot-interval = "3s"\n')
         self.points(1, 10)

@@ -157,11 +157,36 @@ static bool meets_successor(struct kap_handover *h)
     return handover_somebody_stays(h);
 }
 
+static void count_starting(void *ctx, const struct kap_task_input *in)
+{
+    struct task_count *c = ctx;
+    const struct kap_task_here here = kap_tasks_here(c->h->tasks, in->id);
+    c->n += here.presence == KAP_TASK_SEEKING || here.starts;
+}
+
+/* Only a task that runs can be handed over. After a restart of all members, one that does not run yet may have its newest state here.
+ * A process that has just started needs a moment for its connections. */
+static void await_starts(struct kap_handover *h)
+{
+    const int64_t began_ns = handover_now(h);
+    for (;;) {
+        struct task_count starting = { .h = h };
+        kap_tasks_each_enabled(h->tasks, count_starting, &starting);
+        const int64_t limit_ns = handover_somebody_stays(h) ? KAP_START_LEAD_NS + LAG_NS : KAP_SILENCE_NS;
+        if (starting.n == 0 || handover_now(h) - began_ns > limit_ns || !handover_pass(h, 50 * KAP_MS))
+            return;
+    }
+}
+
 void kap_handover_leave(struct kap_handover *h, int64_t timeout_ns)
 {
-    const int64_t until = handover_now(h) + timeout_ns;
-    if (!meets_successor(h) || !h->tasks)
+    struct kap_peer other;
+    if (!h->tasks || kap_peers_list(h->opts.peers, &other, 1) == 0)
         return;
+    await_starts(h);
+    if (!meets_successor(h))
+        return;
+    const int64_t until = handover_now(h) + timeout_ns;
     kap_lock(&h->lock);
     h->leaving = true;
     h->leaving_until_ns = until + LEAVE_AGAIN_NS;

@@ -99,7 +99,8 @@ void kap_handover_stop_replicas(struct kap_handover *h);
 void kap_handover_caught_up(struct kap_handover *h);
 /* Members, or how they live, changed. Any thread. */
 void kap_handover_members_changed(struct kap_handover *h);
-/* This member takes no tasks any more; returns when others have what it runs, or out of time. Any thread but the loop's. */
+/* This member takes no tasks any more; returns when others have what it runs, or out of time. Tasks that are starting get 6 s
+ * before that time begins. Any thread but the loop's. */
 void kap_handover_leave(struct kap_handover *h, int64_t timeout_ns);
 /* From its cluster. Any thread. */
 void kap_handover_was_removed(struct kap_handover *h);
