@@ -95,6 +95,12 @@ class Failover(unittest.TestCase):
         self.check_sums(left[0])
         self.assertEqual([m.log.read_text().count(NO_CHECKPOINT) for m in left], warnings)
 
+    def test_a_stop_takes_no_round_trip_for_each_task(self):
+        leaving, staying = self.start(2, lambda task: SUM, 2, tasks=100)
+        calls = staying.stats('kapacitor_cluster')['rpc_calls_in']
+        self.assertEqual(leaving.stop(), 0)
+        self.assertLess(staying.stats('kapacitor_cluster')['rpc_calls_in'] - calls, len(self.tasks) / 2)
+
     def test_a_looped_point_does_not_wait_for_the_next_write(self):
         """The survivor of two holds new input for a minute, and the ticks of the deadman are ahead of the looped point."""
         sink = Sink()

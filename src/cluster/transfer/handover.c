@@ -23,8 +23,8 @@ bool kap_handover_gives(struct kap_handover *h, struct kap_str id)
 }
 
 struct leaver {
-    struct seeker as_asked; /* ID and run */
-    bool taken;             /* by all that are to run it; by one, when this member leaves */
+    struct seeker as_asked; /* ID and run. It comes first, as ask_taker() casts its address. */
+    size_t takers;          /* members that are to run it, and do */
 };
 
 struct leavers {
@@ -41,29 +41,21 @@ static void note_leaver(void *ctx, const struct kap_task_input *in)
     l->v[l->n++] = (struct leaver){ .as_asked = { .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns } };
 }
 
-/* A member that was away may still run the task with an old state, and may not know yet that it has left the view. */
-static bool has_taken(struct kap_handover *h, const char *member, struct seeker *task)
+/* One call names many tasks: with a round trip for each, a stop would exceed its time limit where members are far apart.
+ * A member that was away may still run a task with an old state, and may not know yet that it has left the view. */
+static void ask_taker(struct kap_handover *h, const struct kap_placement *p, const char *member, struct leavers *l)
 {
-    struct presence presence;
-    return h->opts.feed.in_step(h->opts.feed.ctx, kap_str(member)) &&
-           handover_who(h, member, &task, 1, HANDOVER_CALL_NS, &presence) && presence.presence == KAP_TASK_PRESENT &&
-           presence.in_step;
-}
-
-/* Asks those who are to run the tasks; `any`: one of them is enough. */
-static void ask_takers(struct kap_handover *h, struct leavers *l, bool any)
-{
-    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
-    const size_t copies = kap_placement_copies(&p);
-    for (size_t i = 0; i < l->n; i++) {
-        uint32_t order[KAP_MEMBERS_MAX];
-        struct seeker *s = &l->v[i].as_asked;
-        size_t have = 0;
-        kap_placement_rank(&p, kap_str(s->id), order);
-        for (size_t k = 0; k < copies; k++)
-            have += has_taken(h, p.members[order[k]], s);
-        l->v[i].taken = copies > 0 && have >= (any ? 1 : copies);
-    }
+    KAP_AUTO_FREE struct seeker **asked = KAP_ARRAY(struct seeker *, l->n);
+    KAP_AUTO_FREE struct presence *presences = KAP_ARRAY(struct presence, l->n);
+    size_t n = 0;
+    for (size_t i = 0; i < l->n; i++)
+        if (kap_placement_runs(p, kap_str(l->v[i].as_asked.id), kap_str(member)))
+            asked[n++] = &l->v[i].as_asked;
+    if (!h->opts.feed.in_step(h->opts.feed.ctx, kap_str(member)) ||
+        !handover_who(h, member, asked, n, HANDOVER_CALL_NS, presences))
+        return;
+    for (size_t i = 0; i < n; i++)
+        ((struct leaver *)asked[i])->takers += presences[i].presence == KAP_TASK_PRESENT && presences[i].in_step;
 }
 
 static bool keeps_copy(const struct kap_handover *h, struct kap_str task)
@@ -82,13 +74,16 @@ static size_t release(struct kap_handover *h, bool let_go, bool any)
     struct leavers l = { 0 };
     size_t left = 0;
     kap_tasks_each_enabled(h->tasks, note_leaver, &l);
-    ask_takers(h, &l, any);
+    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    for (size_t i = 0; i < p.n && l.n > 0; i++)
+        ask_taker(h, &p, p.members[i], &l);
     for (size_t i = 0; i < l.n; i++) {
-        if (let_go && l.v[i].taken) {
+        const bool is_taken = l.v[i].takers > 0 && (any || l.v[i].takers == kap_placement_copies(&p));
+        if (let_go && is_taken) {
             kap_log(KAP_LOG_INFO, "cluster", "task moved to other members", kap_kv_s("task", l.v[i].as_asked.id));
             kap_tasks_let_go(h->tasks, kap_str(l.v[i].as_asked.id), keeps_copy(h, kap_str(l.v[i].as_asked.id)));
         }
-        left += !l.v[i].taken;
+        left += !is_taken;
         kap_free(l.v[i].as_asked.id);
     }
     kap_free(l.v);
