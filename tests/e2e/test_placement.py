@@ -47,15 +47,16 @@ def lines(first, last):
 
 class Flow:
     """Feeds a second of data at a time to every member that answers, until stopped; returns where it has come to. Data
-    reaches one that is late 0.2 s after the others. That member has a thread of its own, so that a member which is slow to
-    respond does not add to its delay: a state transfer allows for 0.4 s."""
-    EVERY, LATE = 0.04, 0.2
+    reaches one that is late 0.9 s after the others, from a thread of its own. A member that returns is first sent the seconds
+    that it has missed and the late one still lacks. The cluster would otherwise get another order than the steady daemon."""
+    EVERY, LATE = 0.04, 0.9
 
     def __init__(self, members, at, late=None):
         self.members, self.at, self.late = [m for m in members if m is not late], at, late
         self.stopping, self.times = threading.Event(), {}
+        self.late_at = at
         self.thread = threading.Thread(target=self.run, daemon=True)
-        self.behind = threading.Thread(target=self.run_late, args=(at,), daemon=True)
+        self.behind = threading.Thread(target=self.run_late, daemon=True)
         self.thread.start()
         self.behind.start()
 
@@ -63,25 +64,29 @@ class Flow:
     def feed(member, first, last):
         try:
             member.write(lines(first, last), precision='s')
+            return True
         except (OSError, Failed):
-            pass
+            return False
 
     def run(self):
+        accepted = dict.fromkeys(self.members, self.at)
         while not self.stopping.wait(self.EVERY):
             self.times[self.at] = time.monotonic()
             for member in self.members:
-                self.feed(member, self.at, self.at + 1)
+                first = min(max(accepted[member], self.late_at), self.at) if self.late else self.at
+                if self.feed(member, first, self.at + 1):
+                    accepted[member] = self.at + 1
             self.at += 1
 
-    def run_late(self, first):
-        while self.late and (self.thread.is_alive() or first < self.at):
+    def run_late(self):
+        while self.late and (self.thread.is_alive() or self.late_at < self.at):
             time.sleep(self.EVERY / 4)
-            last = first
+            first = last = self.late_at
             while last in self.times and self.times[last] + self.LATE <= time.monotonic():
                 last += 1
             if last > first:
                 self.feed(self.late, first, last)
-            first = last
+            self.late_at = last
 
     def stop(self):
         self.stopping.set()
