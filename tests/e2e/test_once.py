@@ -241,6 +241,36 @@ class Once(unittest.TestCase):
     def test_a_task_with_state_loses_no_output_when_it_moves_after_a_pause(self):
         self.check_a_move_after_a_pause("|cumulativeSum('v').as('v')", [1, 3, 6])
 
+    def test_members_that_have_found_a_queue_on_disk_write_each_point_once(self):
+        self.written, is_up = [], threading.Event()
+
+        def influxdb(request):
+            if not request.path.startswith('/write'):
+                return 204
+            if not is_up.is_set():
+                return 503
+            self.written += request.body.decode().splitlines()
+            return 204
+        influx = Endpoint(influxdb)
+        self.addCleanup(influx.close)
+        cluster = self.enterContext(Cluster(BUILD, ('serverA', 'serverB'), f'{INFLUXDB % influx.url}  compression = "none"\n'))
+        members = cluster.start().join().members
+        members[0].post('/tasks', {'id': 'task', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': 'stream|from()' + OUT % 'out'})
+
+        def write(second):
+            wait_for('both run the task', lambda: all(m.running() for m in members), 30)
+            members[0].write(f'm v=1 {second}', 'd', 'r', 's')
+        write(1)
+        for member in members:
+            member.stop()
+        is_up.set()
+        wait_one_view(cluster.start().members)
+        wait_for('the queue is sent', lambda: self.written)
+        write(2)
+        wait_for('both replicas know that the point is written',
+                 lambda: all(m.get('/tasks/task')['stats']['node-stats']['influxdb_out2']['points_written'] for m in members))
+        self.assertEqual(self.written.count('out v=1 2000000000'), 1)
+
     def test_a_request_in_progress_is_not_repeated_when_the_leader_is_killed(self):
         """The task runs on the two followers only, so one of them makes the request."""
         cluster = Cluster(BUILD)

@@ -31,6 +31,14 @@ static char *folder_of(const struct kap_influxdb_sender *s, const struct kap_sym
     return kap_asprintf("%s/%s-%016llx", s->db->dir, s->cluster, (unsigned long long)kap_str_hash(kap_buf_str(&key)));
 }
 
+/* The queues that a start finds on disk exist before kap_influxdb_on_end() is called. */
+static void report_end(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns)
+{
+    const struct kap_influxdb *db = ctx;
+    if (db->end)
+        db->end(db->end_ctx, w, ready_ns);
+}
+
 struct kap_write_place *kap_influxdb_new_place(struct kap_influxdb_sender *s, const struct kap_sym *db,
                                                const struct kap_sym *rp)
 {
@@ -38,7 +46,7 @@ struct kap_write_place *kap_influxdb_new_place(struct kap_influxdb_sender *s, co
     p->db = db;
     p->rp = rp;
     p->queue = kap_write_queue_new(kap_str(s->cluster), db, rp);
-    kap_write_queue_on_end(p->queue, s->db->end, s->db->end_ctx);
+    kap_write_queue_on_end(p->queue, report_end, s->db);
     p->handle = curl_easy_init();
     kap_write_queue_pause(p->queue, s->paused);
     KAP_GROW(s->places, s->cap_places, s->nplaces + 1);
