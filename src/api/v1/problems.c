@@ -182,7 +182,7 @@ static void check_tasks(struct look *l)
     forget_silences(l);
     kap_tasks_each_enabled(l->api->tasks, check_task, l);
     if (l->never.n)
-        report(l, false, "%zu task%s got no data here yet (%s%s): is this member sent what they read?", l->never.n,
+        report(l, false, "%zu task%s got no data here yet (%s%s): are their measurements written?", l->never.n,
                l->never.n > 1 ? "s" : "", l->never.names.p, more(&l->never));
     report_stopped(l, &l->stopped);
 }

@@ -305,6 +305,7 @@ enum kap_status order_send_lines(void *order, const struct kap_write *w, bool ma
     while (may_wait && o->write_bytes >= LINES_BYTES && !o->is_ended)
         kap_cond_wait(&o->has_room, &o->lock);
     const bool is_taken = o->write_bytes < LINES_BYTES && !o->is_ended;
+    const char *why_not = o->is_ended ? "the server is stopping" : "too many points are waiting for the other members";
     if (is_taken) {
         struct order_write *to = write_for(o, w);
         kap_buf_add(&to->bytes, w->body);
@@ -312,7 +313,7 @@ enum kap_status order_send_lines(void *order, const struct kap_write *w, bool ma
         o->write_bytes += w->body.n + 1;
     }
     kap_unlock(&o->lock);
-    return is_taken ? KAP_OK : kap_fail(err, KAP_ELIMIT, "too many points are waiting for the other members");
+    return is_taken ? KAP_OK : kap_fail(err, KAP_ELIMIT, "%s", why_not);
 }
 
 bool order_await_looped(void *order)

@@ -132,7 +132,7 @@ TEST(data_that_never_came)
 {
     define("c", "stream|from().measurement('cpu')");
     feed((const char *const[]){ "other", NULL }, 1, 76);
-    says("1 task got no data here yet (c): is this member sent what they read?");
+    says("1 task got no data here yet (c): are their measurements written?");
 }
 
 TEST(a_node_that_always_fails)
