@@ -350,6 +350,23 @@ class Recovery(unittest.TestCase):
         self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
         self.assertEqual(posted, [1, 0, 0, 3, -1])
 
+    @soak_only
+    def test_the_next_member_replays_all_points_of_a_task_that_has_written_no_checkpoint_for_long(self):
+        endpoint, posted, was_killed = self.endpoint_that_hangs()
+        owner, other = self.make_with_one_replica(f"stream|from().groupBy('host')|cumulativeSum('v')|httpPost('{endpoint.url}').timeout(60s)",
+                                                  '[task]\nsnapshot-interval = "1s"\n')
+        wait_one_view(self.members)
+        other.write('m,host=saved v=1 1', 'd', 'r', 's')
+        self.await_checkpoints([other])
+        wait_for('the copy has the point', lambda: b'saved' in (other.folder / 'data/checkpoints/t.checkpoint').read_bytes())
+        for second in range(2, 37):  # A checkpoint usually lacks 31 s at most.
+            other.write(f'm,host=saved v=1 {second}', 'd', 'r', 's')
+            time.sleep(1)
+        owner.kill()
+        was_killed.set()
+        wait_for('the last request', lambda: 36 in posted, 30)
+        self.assertEqual(posted, [1, 2, *range(2, 37)])
+
     def test_the_next_member_makes_the_requests_before_a_late_point(self):
         _, posted = self.kill_in_the_second_request('m v=1 1\nm v=2 2\nm v=3 9\nm v=4 4')
         wait_for('the last request', lambda: 4 in posted, 30)

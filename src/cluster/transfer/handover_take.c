@@ -194,8 +194,28 @@ static struct kap_held held_after(const struct seeker *s, uint32_t mark)
                               .recovery = s->recovery };
 }
 
+/* Tasks whose input is held since the same moment share their past points. */
+static bool shares_recovery(const struct seeker *s, int64_t held_ns)
+{
+    return !s->started && !s->has_recovery && !s->is_new_run && s->held_ns == held_ns;
+}
+
+/* A task that has lagged behind its input has an older checkpoint than others. Returns the earliest position from which the input log
+ * leads to the present. The limit bounds the time that the reading takes. */
+static int64_t earliest_checkpoint(struct kap_handover *h, int64_t held_ns)
+{
+    const int64_t limit_ns = KAP_MAX(kap_input_log_stats(h->opts.log).complete_after_ns, held_ns - KAP_RESPONSE_NS);
+    int64_t earliest_ns = held_ns;
+    for (const struct seeker *s = h->seekers; s; s = s->next) {
+        const int64_t saved_ns = shares_recovery(s, held_ns) ? kap_tasks_saved_position(h->tasks, kap_str(s->id)) : 0;
+        if (saved_ns >= limit_ns)
+            earliest_ns = KAP_MIN(earliest_ns, saved_ns);
+    }
+    return earliest_ns;
+}
+
 /* The task ran on a member that is gone. It continues from the copy of its checkpoint with the points that have arrived here
- * since. Tasks whose input is held since the same moment share these points. */
+ * since. */
 static void recover_moved(struct kap_handover *h, struct seeker *s)
 {
     const struct kap_handover_options *o = &h->opts;
@@ -203,10 +223,11 @@ static void recover_moved(struct kap_handover *h, struct seeker *s)
         return;
     struct kap_recovery *recovery = handover_recover_unselected(h, s->held_ns);
     const bool is_fetched = recovery != NULL;
-    if (!recovery)
-        recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns, s->held_ns);
+    if (!recovery && o->log)
+        recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns,
+                                             earliest_checkpoint(h, s->held_ns), s->held_ns);
     for (struct seeker *other = h->seekers; other; other = other->next) {
-        if (other->started || other->has_recovery || other->held_ns != s->held_ns || other->is_new_run)
+        if (!shares_recovery(other, s->held_ns))
             continue;
         other->has_recovery = true;
         other->is_fetched = is_fetched;

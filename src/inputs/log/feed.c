@@ -2,6 +2,7 @@
 
 #include "base/activity.h"
 #include "base/log.h"
+#include "base/mem.h"
 
 #define MARGIN_NS (30 * KAP_S)     /* for writing the checkpoints of all tasks */
 #define SEGMENTS_BYTES (96u << 20) /* more would not fit into a recovery */
@@ -32,9 +33,9 @@ void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine)
 /* --- reading --- */
 
 struct reading {
-    int64_t span_ns;  /* before the newest entry; 0: all */
-    bool is_single;   /* a single server has no input after its tasks have stopped */
-    int64_t until_ns; /* see kap_input_log_read_before(); 0: it is another reading */
+    int64_t span_ns;            /* before the newest entry; 0: all */
+    bool is_single;             /* a single server has no input after its tasks have stopped */
+    int64_t saved_ns, until_ns; /* see kap_input_log_read_before(); 0: it is another reading */
 };
 
 static const struct kap_source *source_of(void *recovery, const struct kap_logged_family *f)
@@ -65,6 +66,8 @@ static struct kap_recovery *recover(struct kap_input_log *log, struct kap_engine
                                .most_bytes = SEGMENTS_BYTES,
                                .until_ns = how.until_ns,
                                .only_read = how.is_single };
+    if (how.saved_ns)
+        q.after_ns = KAP_MIN(q.after_ns, how.saved_ns);
     if (how.is_single && kap_log_reader_stop(reader) > q.after_ns)
         q.after_ns = kap_log_reader_stop(reader);
     kap_log_reader_points(reader, &q, take_points);
@@ -146,9 +149,10 @@ struct kap_recovery *kap_input_log_read_last(struct kap_input_log *log, struct k
 }
 
 struct kap_recovery *kap_input_log_read_before(struct kap_input_log *log, struct kap_engine *engine,
-                                               int64_t checkpoint_interval_ns, int64_t until_ns)
+                                               int64_t checkpoint_interval_ns, int64_t saved_ns, int64_t until_ns)
 {
-    return recover(
-        log, engine,
-        (struct reading){ .span_ns = kap_input_log_unsaved_span(checkpoint_interval_ns), .until_ns = until_ns });
+    return recover(log, engine,
+                   (struct reading){ .span_ns = kap_input_log_unsaved_span(checkpoint_interval_ns),
+                                     .saved_ns = saved_ns,
+                                     .until_ns = until_ns });
 }

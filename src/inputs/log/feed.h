@@ -29,8 +29,8 @@ struct kap_recovery *kap_input_log_read_unsaved(struct kap_input_log *log, struc
 struct kap_recovery *kap_input_log_read_last(struct kap_input_log *log, struct kap_engine *engine,
                                              int64_t checkpoint_interval_ns);
 /* For a task of a member that was killed: the points up to that time of arrival, also those that no task has read here. The
- * alerts of the last ones were not sent. */
+ * alerts of the last ones were not sent. They begin after the position `saved_ns` if that is earlier than usual. */
 struct kap_recovery *kap_input_log_read_before(struct kap_input_log *log, struct kap_engine *engine,
-                                               int64_t checkpoint_interval_ns, int64_t until_ns);
+                                               int64_t checkpoint_interval_ns, int64_t saved_ns, int64_t until_ns);
 
 #endif
