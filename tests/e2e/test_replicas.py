@@ -71,6 +71,39 @@ class Replicas(unittest.TestCase):
         follower.process.send_signal(signal.SIGCONT)
         self.assertEqual(sorted(self.sent(1)), [(host, 'CRITICAL') for host in hosts])
 
+    def test_a_replica_that_lags_after_its_task_was_enabled_keeps_the_durations(self):
+        """Each task has its own order of members, so the follower takes the empty state of some of them from the leader."""
+        self.begin()
+        leader, follower = sorted(self.members, key=lambda m: not m.stats('kapacitor_alerts')['leads'])
+        kinds = ('|alert()', '|alert().flapping(0.9, 1.0)', '|window().periodCount(1).everyCount(1)|alert()')
+        tasks = {f'd{n}': kinds[n % len(kinds)] for n in range(18)}
+
+        def await_running(expected):
+            wait_for('both run the tasks', lambda: all(m.running() == {'t', *expected} for m in self.members), 30)
+
+        def durations(second):
+            def found():
+                return {d.event['id']: d.event['duration'] // 10**9 for d in self.sink.all() if d.event['time'].endswith(f':{second}Z')}
+            wait_for('the alerts', lambda: len(found()) == len(tasks))
+            return set(found().values())
+        for task, nodes in tasks.items():
+            leader.post('/tasks', {'id': task, 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script':
+                                   f"stream|from().measurement('d'){nodes}.id('{task}').crit(lambda: TRUE).post('{self.sink.url}')"})
+        await_running(tasks)
+        leader.write('d v=1 10', precision='s')
+        self.assertEqual(durations(10), {0})
+        for status, running in ('disabled', ()), ('enabled', tasks):
+            for task in tasks:
+                self.assertEqual(leader.request('PATCH', f'/kapacitor/v1/tasks/{task}', {'status': status})[0], 200)
+            await_running(running)
+        follower.process.send_signal(signal.SIGSTOP)  # It then reads the point together with the leader's events.
+        leader.write('d v=1 20', precision='s')
+        follower.process.send_signal(signal.SIGCONT)
+        self.assertEqual(durations(20), {10})
+        leader.kill()
+        follower.write('d v=1 30', precision='s')
+        self.assertEqual(durations(30), {20})
+
     def begin_with_queries(self):
         """Returns the ends of the ranges that are queried, in their order."""
         ranges = {}

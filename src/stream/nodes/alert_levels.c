@@ -334,8 +334,14 @@ static bool began_before(const struct kap_node *n, const struct state *s, const 
 
 /* Another replica is ahead, and this one will compute its event itself. With that level an earlier message would be a recovery,
  * and the history would count it twice. */
-static bool is_ahead(const struct kap_node *n, const struct state *s, const struct latest *known, int64_t time_ns)
+static bool is_ahead(const struct kap_node *n, const struct state *s, const struct group *of,
+                     const struct latest *known, int64_t time_ns)
 {
+    /* The other replica has taken the beginning of this alert from the topic, as after the task was enabled, so this one cannot
+     * compute it. The event of a window may have the time of any point in it. */
+    const int64_t first_ns = s->batch.n ? KAP_MIN(time_ns, s->batch.points[0]->time_ns) : time_ns;
+    if (!of->restored && began_before(n, s, known, first_ns))
+        return false;
     /* The other side of a partition has evaluated this window already. Its event may have the time of any point in it. */
     const bool is_judged = kap_points_are_brought() && s->batch.n && s->batch.points[0]->time_ns <= known->time_ns;
     if ((time_ns <= known->time_ns || is_judged) &&
@@ -397,7 +403,7 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
         return true;
     if (alert_replays(n) && (time_ns <= known.time_ns || (of->restored && n->shard->is_overtaken)))
         return false;
-    if (is_ahead(n, s, &known, time_ns) || has_same_alert(n, of, &known))
+    if (is_ahead(n, s, of, &known, time_ns) || has_same_alert(n, of, &known))
         return true;
     if (!is_behind_topic(of, &known)) {
         if (differs_from_topic(of, &known)) { /* The next event makes up for those that were lost. */
