@@ -158,8 +158,10 @@ class Replicas(unittest.TestCase):
         donor.write(f'm,host=h v=1 {START}', precision='s')
         wait_for('the task waits for its request, and so gives no state', slow.all)
         taker.start()
-        wait_for('two transfers have failed', lambda: taker.stats('kapacitor_handover')['failed'] >= 2, 30)
-        time.sleep(4.5)  # The third one fails after 5 s, and then the member asks who runs the task.
+        time.sleep(35)  # If each of its calls occupied a thread of the donor, it would have begun alone by then.
+        self.assertEqual(taker.running(), set())
+        failed = taker.stats('kapacitor_handover')['failed']
+        wait_for('a transfer fails, after which the member asks who runs the task', lambda: taker.stats('kapacitor_handover')['failed'] > failed)
         donor.process.send_signal(signal.SIGSTOP)
         time.sleep(3.3)
         donor.process.send_signal(signal.SIGCONT)

@@ -8,7 +8,8 @@
 #include "net/rpc/wire.h"
 #include "cluster/membership/cluster_impl.h"
 
-enum { THREADS = 4, KINDS = 32, WAITING_MAX = 1024, SPARE_BYTES = 1 << 20 };
+enum { THREADS = 4 + KAP_MEMBERS_MAX }; /* Each member may have one call that waits for a task's state. */
+enum { KINDS = 32, WAITING_MAX = 1024, SPARE_BYTES = 1 << 20 };
 #define MEET_NS (3 * KAP_S)
 
 struct waiting { /* a call that a thread is to answer */

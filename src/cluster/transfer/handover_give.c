@@ -140,6 +140,26 @@ static enum kap_status check_step(struct kap_handover *h, struct kap_str with, s
                : kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
 }
 
+/* The state of a task that lags is copied only when its worker has caught up, and the caller may have given up by then. Its further
+ * calls must not occupy all threads: the other members would get no answer, and would begin the task with an old state. */
+static enum kap_status copy_state(struct kap_handover *h, struct kap_str to, struct kap_str id, struct kap_buf *state,
+                                  struct transfer_head *head, struct kap_error *err)
+{
+    kap_lock(&h->lock);
+    struct transfer *t = find_transfer(h->copying, to, 0) ? NULL : transfer_new(&h->copying, 0, to, id);
+    kap_unlock(&h->lock);
+    if (!t) {
+        (void)handover_pass(h, KAP_S); /* The caller logs each failure, and asks again at once. */
+        return kap_fail(err, KAP_ELIMIT, "a task of that member lags behind its input");
+    }
+    const enum kap_status st = kap_engine_take(h->opts.engine, id, state, &head->at, &head->queried_ns, err);
+    kap_lock(&h->lock);
+    unlink_transfer(&h->copying, t);
+    kap_unlock(&h->lock);
+    handover_transfer_free(t);
+    return st;
+}
+
 static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
                                     uint64_t *number, struct kap_error *err)
 {
@@ -150,7 +170,7 @@ static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, c
     struct transfer_head head = { 0 };
     if (presence_for(h, asked->task).presence < KAP_TASK_PRESENT)
         return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
-    KAP_TRY(kap_engine_take(h->opts.engine, id, &state, &head.at, &head.queried_ns, err));
+    KAP_TRY(copy_state(h, to, id, &state, &head, err));
     head.at.position_ns = KAP_MAX(head.at.position_ns, position_ns);
     /* The next outputs of the task come from the other member, and must not overtake these. */
     if (!h->opts.await_events(h->opts.ctx) || !h->opts.feed.await_looped(h->opts.feed.ctx))

@@ -105,7 +105,7 @@ struct kap_handover {
     int64_t changes_to_ns; /* the next run of the task that waits for its change; 0: none does */
     bool is_change_due;    /* then: its entry has come, and the input waits */
     bool has_missed;       /* see kap_handover_stop_replicas() */
-    struct transfer *outgoing, *incoming;
+    struct transfer *copying, *outgoing, *incoming;
     uint64_t last_transfer;
     struct kap_handover_stats stats;
 };
