@@ -175,6 +175,9 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
         kap_tasks_save_soon(t);
     if (!t->opt.source_start)
         return KAP_OK;
+    /* A member's checkpoint may have responses to the queries of other members. Its own record of queries is then older. */
+    if (s->from.is_restart && s->from.held.hold && def->type == KAP_TASK_BATCH)
+        s->from.queried_ns = kap_tasks_saved_position(t, def->id);
     s->from.enabled_ns = def->reloading ? def->last_enabled_ns : 0;
     const struct kap_task_copy copy = { .graph = graph, .dbrps = def->dbrps, .ndbrps = def->ndbrps };
     const enum kap_status st = t->opt.source_start(t->opt.source_ctx, &copy, def->id, def->run_ns, &s->from, &s->err);

@@ -9,6 +9,7 @@ import itertools
 import json
 import pathlib
 import re
+import shutil
 import signal
 import socket
 import sys
@@ -106,11 +107,12 @@ class Replicas(unittest.TestCase):
 
     def begin_with_queries(self):
         """Returns the ends of the ranges that are queried, in their order."""
-        ranges = {}
+        ranges, self.queried = {}, []
 
         def respond(request):  # Each range has a new host, which is critical in the next one.
             end = re.search("time < '(.*?)'", urllib.parse.unquote_plus(request.path + request.body.decode()))
             n = ranges.setdefault(end[1], len(ranges) + 1) if end else 0
+            self.queried += [n] if end else []
             series = [{'name': 'm', 'tags': {'host': f'h{n - v}'}, 'columns': ['time', 'v'], 'values': [['2023-01-01T00:00:00Z', v]]}
                       for v in (0, 1)]
             return 200, json.dumps({'results': [{'series': series} if end else {}]}).encode()
@@ -135,6 +137,23 @@ class Replicas(unittest.TestCase):
             return sorted(datetime.datetime.fromisoformat(end).timestamp() for end in list(ranges))
         wait_for('later queries', lambda: ends()[-1] > reloaded)
         self.assertLess(max(b - a for a, b in itertools.pairwise(ends())), 0.201)  # The reload shifts the ticks.
+
+    def test_a_restart_repeats_no_query_that_the_checkpoint_has(self):
+        """The older input log stands for a kill between taking a state and making the next query."""
+        ranges = self.begin_with_queries()
+        other, member = self.members
+        log, older = member.folder / 'data/input', member.folder / 'older'
+        wait_for('queries', lambda: len(ranges) > 5)
+        shutil.copytree(log, older)
+        other.stop()
+        saved = len(ranges)
+        wait_for('later alerts', lambda: any(d.event['id'] == f'h{saved + 1}' for d in self.sink.all()))
+        member.stop()
+        shutil.rmtree(log)
+        older.rename(log)
+        self.queried.clear()
+        member.start()
+        self.assertGreater(wait_for('a query', lambda: self.queried, 30)[0], saved)
 
     def test_a_replica_that_lags_sends_no_recovery_for_a_new_host_of_a_query(self):
         ranges = self.begin_with_queries()

@@ -39,8 +39,8 @@ struct kap_batches *kap_batches_new(const struct kap_batches_options *options);
 void kap_batches_free(struct kap_batches *b); /* ends what is under way; NULL is fine */
 
 struct kap_batch_past { /* zeros: the task begins with the next tick */
-    int64_t queried_ns; /* another member has made its queries up to this time */
-    bool is_restart;    /* else it begins with the first tick after kap_batches_options.done_ns */
+    int64_t queried_ns; /* its state has the responses up to this time */
+    bool is_restart;    /* it does not repeat the queries up to kap_batches_options.done_ns either */
     /* A task that was reloaded at `anchor_ns` makes up for earlier queries too, back to this time. 0: it was not reloaded. */
     int64_t enabled_ns;
 };
