@@ -540,8 +540,8 @@ static enum kap_status add_asker(struct kap_batches *b, const struct kap_graph_n
 static int64_t first_time(const struct kap_batches *b, struct kap_str id, struct kap_batch_past past, int64_t anchor_ns,
                           int64_t now_ns)
 {
-    if (past.is_restart &&
-        !b->opt.done_ns) /* Release 0.2.0 kept no record, and its checkpoints have no time of a query. */
+    /* Release 0.2.0 kept no record of queries, and its checkpoints have no time of one. */
+    if (past.is_restart && !b->opt.done_ns)
         return now_ns;
     const int64_t done_ns = KAP_MAX(past.queried_ns, past.is_restart ? done_before(b, id) : 0);
     const int64_t after_ns = KAP_MAX(done_ns, past.enabled_ns ? past.enabled_ns : anchor_ns);
