@@ -155,7 +155,12 @@ class Recovery(unittest.TestCase):
         self.check_leaving_during_a_restart_of_all(lambda _, last: self.assertEqual(last.stop(), 0))
 
     def test_a_member_that_is_removed_during_a_restart_of_all_hands_its_state_over(self):
-        self.check_leaving_during_a_restart_of_all(lambda other, last: other.client('kapacitor-ctl', 'member', 'remove', last.member_id))
+        def remove(other, last):
+            # A member without a connection is removed like one that is down, and is not asked for its tasks.
+            wait_for('the members are connected', lambda: other.stats('kapacitor_cluster')['rpc_links'] and
+                     list(other.statuses().values()).count('alive') >= 2)
+            other.client('kapacitor-ctl', 'member', 'remove', last.member_id)
+        self.check_leaving_during_a_restart_of_all(remove)
 
     def test_all_are_killed_after_a_checkpoint_and_again(self):
         self.make(COUNT, '[task]\n  snapshot-interval = "3s"\n')
