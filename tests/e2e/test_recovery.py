@@ -156,10 +156,8 @@ class Recovery(unittest.TestCase):
 
     def test_a_member_that_is_removed_during_a_restart_of_all_hands_its_state_over(self):
         def remove(other, last):
-            # A member without a connection is removed like one that is down, and is not asked for its tasks.
-            wait_for('the members are connected', lambda: other.stats('kapacitor_cluster')['rpc_links'] and
-                     list(other.statuses().values()).count('alive') >= 2)
-            other.client('kapacitor-ctl', 'member', 'remove', last.member_id)
+            # The members are often not connected yet. They would be after the start of kapacitor-ctl.
+            self.assertEqual(other.request('DELETE', f'/kapacitor/v1/cluster/members/{last.member_id}')[0], 204)
         self.check_leaving_during_a_restart_of_all(remove)
 
     def test_all_are_killed_after_a_checkpoint_and_again(self):

@@ -257,28 +257,41 @@ static enum kap_status hand_over_all(void *ctx, struct kap_str from, const Kap__
     return KAP_OK;
 }
 
+/* A member that has just started or returned still counts as down, and may have the newest state of the tasks. */
+static bool await_link(struct kap_handover *h, struct kap_str member, struct kap_peer *ret)
+{
+    const int64_t until_ns = handover_now(h) + KAP_START_NS;
+    do {
+        struct kap_peer peers[KAP_MEMBERS_MAX];
+        size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+        while (n > 0 && !kap_str_is(member, peers[n - 1].id))
+            n--;
+        if (n == 0)
+            return false;
+        *ret = peers[n - 1];
+    } while (!(ret->lives && ret->linked) && handover_now(h) < until_ns && handover_pass(h, 20 * KAP_MS));
+    return ret->lives && ret->linked;
+}
+
 void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     Kap__Rpc__PeerAnswer *answer;
     struct kap_error err;
-    struct kap_peer peers[KAP_MEMBERS_MAX];
-    kap_peers_meet(h->opts.peers);
-    const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
-    call.kind = KAP__RPC__PEER_CALL__KIND__HAND_OVER;
-    for (size_t i = 0; i < n; i++) {
-        if (!kap_str_is(member, peers[i].id) || !peers[i].lives || !peers[i].linked)
-            continue;
-        if (kap_peers_call(h->opts.peers, peers[i].id, &call, 20 * KAP_S, &answer, &err) == KAP_OK)
-            kap__rpc__peer_answer__free_unpacked(answer, NULL);
-        else
-            kap_log(KAP_LOG_WARN, "cluster", "a member is removed without handing its tasks over",
-                    kap_kv_n("member", member), kap_kv_s("err", err.msg));
-    }
+    struct kap_peer peer;
     if (kap_cluster_is_self(h->opts.cluster, member)) {
         kap_handover_leave(h, 8 * KAP_S);
         kap_handover_was_removed(h);
+        return;
     }
+    if (!await_link(h, member, &peer))
+        return;
+    call.kind = KAP__RPC__PEER_CALL__KIND__HAND_OVER;
+    if (kap_peers_call(h->opts.peers, peer.id, &call, 20 * KAP_S, &answer, &err) == KAP_OK)
+        kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    else
+        kap_log(KAP_LOG_WARN, "cluster", "a member is removed without handing its tasks over",
+                kap_kv_n("member", member), kap_kv_s("err", err.msg));
 }
 
 /* --- who runs what, for clients --- */
