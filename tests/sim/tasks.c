@@ -110,6 +110,12 @@ static void a_window_that_is_brought_does_not_follow_its_own_event(void **state)
     assert_true(run(27200604, false));
 }
 
+/* Two members have a connection again just before the follower would lead alone, and between two heartbeats. */
+static void members_hear_each_other_soon_after_a_cut(void **state)
+{
+    assert_true(run(29218049, false));
+}
+
 /* The entries of its backlog are later than those of the other side's events, and its tasks read them after it has joined. */
 static void a_member_that_was_apart_repeats_no_alert_of_its_backlog(void **state)
 {
@@ -143,6 +149,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(a_member_that_was_apart_repeats_no_alert_of_its_backlog),
                                         cmocka_unit_test(a_window_that_is_brought_does_not_follow_its_own_event),
+                                        cmocka_unit_test(members_hear_each_other_soon_after_a_cut),
                                         cmocka_unit_test(random_runs) };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);

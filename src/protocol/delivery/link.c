@@ -204,10 +204,12 @@ void link_flush(struct kap_delivery *d)
             flush_one(d, &d->peers[i]);
 }
 
-/* The longest time without a message to it. */
+/* The longest time without a message to it. A member that holds its writes soon continues alone, so it must not wait for a heartbeat
+ * when its connection is back. */
 static int64_t pace_of(const struct kap_delivery *d, const struct peer *p)
 {
-    return d->view.role == OUTSIDE || view_misses(d, p) ? KAP_SEEK_NS : KAP_HEARTBEAT_NS;
+    const bool may_continue_alone = d->input.unsure_at && view_has(d, p->contact.process);
+    return d->view.role == OUTSIDE || view_misses(d, p) || may_continue_alone ? KAP_SEEK_NS : KAP_HEARTBEAT_NS;
 }
 
 void link_tick(struct kap_delivery *d)
