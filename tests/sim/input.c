@@ -570,7 +570,7 @@ static void a_backlog_waits_for_a_smaller_view_that_is_heard(void **state)
         members_break(m, survivor, leader, true);
         members_break(m, survivor, restarted, true);
         for (int i = 0; i < 2; i++) /* After a single longer pause its connections would return at a random time. */
-            members_away(m, PAUSE, leader, 4500 * KAP_MS);
+            members_away(m, PAUSE, leader, 3 * KAP_S);
         members_run(m, seed % 2 ? 0 : 1500 * KAP_MS); /* By then it has removed the survivor from its view. */
         members_break(m, survivor, leader, false);
         members_run(m, 100 * KAP_MS); /* The leader has just heard the other view, and has not given up its own yet. */
@@ -595,7 +595,7 @@ static void a_backlog_waits_for_a_member_that_is_heard_late(void **state)
         members_break(m, survivor, leader, true);
         members_break(m, survivor, restarted, true);
         for (int i = 0; i < 2; i++)
-            members_away(m, PAUSE, leader, 4500 * KAP_MS);
+            members_away(m, PAUSE, leader, 3 * KAP_S);
         members_start(m, restarted);
         members_run(m, KAP_S);
         members_break(m, survivor, leader, false);
@@ -770,6 +770,26 @@ static void subscribed(void **state)
             members_run(m, 5 * KAP_S);
             judge(m, fault_names[fault], leads && fault >= PAUSE ? HANGS_NS : KAP_S);
         }
+    }
+}
+
+/* Both members hold their first writes of the partition, and append them at once. */
+static void the_half_that_has_missed_a_write_loses(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(24); seed++) {
+        struct members *m = cluster_of(seed, 2, MEMBERS_SUBSCRIPTION);
+        const int unfed = (int)seed % 2;
+        members_feed(m, 1, KAP_S, KAP_HOUR);
+        members_run(m, 15200 * KAP_MS);
+        members_partition(m, 1);
+        members_deafen(m, unfed, true);
+        members_run(m, KAP_S);
+        members_deafen(m, unfed, false);
+        members_run(m, 3900 * KAP_MS + (int64_t)(seed / 2 % 12) * 400 * KAP_MS);
+        members_partition(m, 0);
+        members_run(m, 5 * KAP_S);
+        failures += members_leader(m) == unfed;
+        judge_as(m, "one half has missed a write", 0, false);
     }
 }
 
@@ -1011,6 +1031,7 @@ int main(int argc, char **argv)
         TEST(each_member_answers_at_once),
         TEST(kept_and_sent_again),
         TEST(subscribed),
+        TEST(the_half_that_has_missed_a_write_loses),
         TEST(each_partial_entry_has_a_whole_copy),
         TEST(a_member_fetches_its_part_of_entries_that_the_new_leader_lacks),
         TEST(the_leader_and_all_full_members_are_killed),

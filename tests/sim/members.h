@@ -81,7 +81,8 @@ void members_lose(struct members *m, int percent);
 void members_stall(struct members *m, int from, int to, int64_t for_ns);
 void members_lag(struct members *m, int member, int64_t slow_ns); /* messages from it and to it take this much longer */
 void members_lose_between(struct members *m, int a, int b, int percent);
-void members_deafen(struct members *m, int member, bool deaf); /* its Telegraf sends nothing, and keeps the data */
+/* It is sent no data. Its Telegraf keeps them, and a subscription drops them. */
+void members_deafen(struct members *m, int member, bool deaf);
 void members_miss_feed(struct members *m, int member,
                        int other); /* it is never sent what the other one has confirmed */
 void members_feed_again(struct members *m, int member, int points); /* the last points are sent again */

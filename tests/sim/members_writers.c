@@ -51,8 +51,9 @@ static void arrive(void *request)
 static void send_to_subscribers(struct members *m, int point)
 {
     for (int i = 0; i < m->n; i++)
-        sim_at(m->sim, m->sim->now_ns + 1 + (int64_t)kap_random_below(&m->random, 20 * KAP_MS), arrive,
-               request_new(m, i, &point, 1));
+        if (!m->writers[i].holds)
+            sim_at(m->sim, m->sim->now_ns + 1 + (int64_t)kap_random_below(&m->random, 20 * KAP_MS), arrive,
+                   request_new(m, i, &point, 1));
 }
 
 /* ---- writers that wait for the answer ---- */

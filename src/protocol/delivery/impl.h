@@ -396,11 +396,11 @@ struct input {
     int64_t position_ns, clock_ns; /* of the latest entry */
     int64_t latest_ns;             /* the position of the latest entry with points, also from before the start */
     int64_t ahead_ns, slewed_at;   /* see struct kap_delivery_entry */
-    int64_t leader_ns; /* the cluster's clock when the leader sent the latest entry; 0: none has come in this view */
-    uint64_t fed;      /* seconds in which the log got data */
-    int64_t fed_at;
-    uint64_t fed_index;    /* the first entry that has this number */
-    int64_t unsure_at;     /* since when it misses as many members as are with it; 0: it does not */
+    int64_t leader_ns;  /* the cluster's clock when the leader sent the latest entry; 0: none has come in this view */
+    uint64_t fed;       /* seconds in which the log got data */
+    int64_t fed_second; /* the latest of them that this member has counted, by the cluster's clock */
+    uint64_t fed_index; /* the first entry that has this number */
+    int64_t unsure_at;  /* since when it misses as many members as are with it; 0: it does not */
     int64_t expects_until; /* a leader that has its majority again waits until then for the other members */
     int64_t data_at;       /* when the first data arrived after that; 0: none have */
     bool is_minority;      /* it misses more */

@@ -127,7 +127,18 @@ static void slew_clock(struct kap_delivery *d)
         d->input.clock_ns = d->now + d->input.ahead_ns;
 }
 
-static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, struct kap_str bytes)
+/* A write counts for the second of its entry, which is that of its arrival, as the sides of a partition hold writes for different
+ * times. The number stands still while two views compare their strength. */
+static void count_fed(struct kap_delivery *d)
+{
+    if (d->input.clock_ns / KAP_S != d->input.fed_second && !d->view.rival_at) {
+        d->input.fed++;
+        d->input.fed_second = d->input.clock_ns / KAP_S;
+        d->input.fed_index = d->log.last + 1;
+    }
+}
+
+static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, struct kap_str bytes, bool is_data)
 {
     const int64_t now_ns = d->now + d->input.ahead_ns;
     const int64_t clock_ns = KAP_MAX(KAP_MIN(arrived_ns, now_ns), d->input.clock_ns);
@@ -138,6 +149,8 @@ static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, 
     d->input.position_ns = KAP_MAX(d->input.position_ns + 1 + passed_ns - passed_ns / SLEW, clock_ns);
     /* So no two entries have the same time, and a recovery knows their times from the positions in the input log. */
     d->input.clock_ns = d->input.position_ns - clock_ns <= KAP_POSITION_AHEAD_NS ? d->input.position_ns : clock_ns;
+    if (is_data)
+        count_fed(d);
     struct kap_buf *entry = log_begin_entry(d, LOG_INPUT);
     if (entry) {
         put_word(entry, digest);
@@ -295,16 +308,6 @@ void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r)
         note_data(d);
 }
 
-/* The number stands still while two views compare their strength. */
-static void count_fed(struct kap_delivery *d, bool is_data)
-{
-    if (is_data && d->now - d->input.fed_at >= KAP_S && !d->view.rival_at) {
-        d->input.fed++;
-        d->input.fed_at = d->now;
-        d->input.fed_index = d->log.last + 1;
-    }
-}
-
 /* Writes are answered that a member lacks. If that member begins a view and gets no data, this one must be the stronger:
  * their clients' next writes would overtake them otherwise. */
 static void count_ahead(struct kap_delivery *d, uint64_t has)
@@ -331,8 +334,7 @@ static void append_received(struct kap_delivery *d, struct peer *from)
     if (w->is_known || is_in_log(d, w->digest)) { /* The sender may have joined after that entry. */
         link_part(from, PART_WRITE_KNOWN, digest_text(&w->digest));
     } else {
-        count_fed(d, w->is_data);
-        append(d, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n));
+        append(d, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n), w->is_data);
     }
     drop_received(from);
 }
@@ -359,8 +361,7 @@ static void append_all(struct kap_delivery *d)
         if (other && (!own || other->input.first->arrived_ns < own->arrived_at + d->input.ahead_ns)) {
             append_received(d, other);
         } else if (own) {
-            count_fed(d, own->is_data);
-            append(d, own->digest, own->arrived_at + d->input.ahead_ns, own->bytes);
+            append(d, own->digest, own->arrived_at + d->input.ahead_ns, own->bytes, own->is_data);
         }
     }
 }
@@ -621,7 +622,7 @@ void input_admit(struct kap_delivery *d, int64_t position_ns)
     if (!d->input.reader.entry)
         return;
     d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns + KAP_MS);
-    append(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""));
+    append(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""), false);
 }
 
 void input_tick(struct kap_delivery *d)
