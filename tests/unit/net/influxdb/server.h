@@ -44,14 +44,14 @@ static inline size_t server_body_bytes(const char *head)
 static inline void server_read(int fd, struct kap_buf *request)
 {
     char piece[4096];
-    for (;;) {
+    for (size_t size = SIZE_MAX; request->n < size;) {
         const ssize_t n = recv(fd, piece, sizeof piece, 0);
         if (n <= 0)
             return;
         kap_buf_addn(request, piece, (size_t)n);
         const char *end = memmem(request->p, request->n, "\r\n\r\n", 4);
-        if (end && request->n - (size_t)(end + 4 - request->p) >= server_body_bytes(request->p))
-            return;
+        if (end && size == SIZE_MAX)
+            size = (size_t)(end + 4 - request->p) + server_body_bytes(request->p);
     }
 }
 
