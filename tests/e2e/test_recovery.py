@@ -160,6 +160,37 @@ class Recovery(unittest.TestCase):
             self.assertEqual(other.request('DELETE', f'/kapacitor/v1/cluster/members/{last.member_id}')[0], 204)
         self.check_leaving_during_a_restart_of_all(remove)
 
+    def test_a_member_that_is_left_out_before_it_has_merged_still_brings_its_points(self):
+        apart, winner = self.make(COUNT)
+        wait_one_view(self.members)
+        self.addCleanup(lambda: [member.kill(signal.SIGCONT) for member in self.members])
+
+        def run_only(member):
+            (winner if member is apart else apart).kill(signal.SIGSTOP)
+            member.kill(signal.SIGCONT)
+
+        def await_view(what, meanwhile=lambda: None):
+            before = winner.stats('kapacitor_alerts')['view']
+            wait_for(what, lambda: meanwhile() or winner.stats('kapacitor_alerts')['view'] > before, 30)
+
+        def take_turns():
+            for member in self.members:
+                run_only(member)
+                time.sleep(0.1)
+
+        run_only(apart)
+        wait_for('the connection is closed', lambda: not apart.stats('kapacitor_cluster')['rpc_links'])
+        self.points(1, 1, [apart])
+        run_only(winner)
+        for n in range(2, 16):  # Members always compare their input of the last 15 s.
+            self.points(n, n, [winner])
+            time.sleep(1)
+        await_view('the member is admitted while it is suspended', take_turns)
+        await_view('it is left out')
+        apart.kill(signal.SIGCONT)
+        wait_one_view(self.members)
+        self.expect_count(15)
+
     def test_all_are_killed_after_a_checkpoint_and_again(self):
         self.make(COUNT, '[task]\n  snapshot-interval = "3s"\n')
         self.points(1, 10)

@@ -546,7 +546,7 @@ static void drop_entries(struct node *n)
     queue(run, &(struct item){ .kind = JOINED, .epoch = ++run->epoch }, KAP_STR(""));
 }
 
-static void note_view(struct node *n)
+static void note_view(struct node *n, bool has_merged)
 {
     struct process *run = &n->input->run;
     struct kap_str ids[MEMBERS_MAX];
@@ -555,7 +555,7 @@ static void note_view(struct node *n)
         bool in_view = false;
         for (size_t i = 0; i < nview; i++)
             in_view |= run->members[k].is_listed && kap_str_is(ids[i], n->m->nodes[k].id);
-        if (run->members[k].in_view && !in_view)
+        if (run->members[k].in_view && !in_view && has_merged)
             run->members[k].apart_ns = kap_delivery_position(n->core) - UNCOMMITTED_NS;
         run->members[k].in_view = in_view;
     }
@@ -603,9 +603,9 @@ static void on_step(void *node, enum kap_delivery_step step)
 {
     struct node *n = node;
     struct process *run = &n->input->run;
+    note_view(n, is_in_step(n, NULL));
     run->epoch++;
     run->latest.at = 0;
-    note_view(n);
     if (step != KAP_DELIVERY_LEFT && !run->is_stopped)
         queue(run, &(struct item){ .kind = step == KAP_DELIVERY_JOINED ? JOINED : BEGAN, .epoch = run->epoch },
               KAP_STR(""));
@@ -627,7 +627,7 @@ static void on_ticked(void *node)
     struct node *n = node;
     const uint64_t views = kap_delivery_stats(n->core).views;
     if (views != n->input->run.views) {
-        note_view(n);
+        note_view(n, is_in_step(n, NULL));
         n->input->run.selects_at = now(n) + CALM_NS;
     }
     n->input->run.views = views;

@@ -59,7 +59,8 @@ bool order_is_in_step(const struct kap_order *o)
     return o->merged == o->epoch;
 }
 
-static void note_view(struct kap_order *o)
+/* A member that has not merged has not exchanged its input with the view, so it is still apart since the earlier position. */
+static void note_view(struct kap_order *o, bool has_merged)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
     const size_t n = kap_delivery_view(o->delivery, ids, KAP_COUNT(ids));
@@ -78,7 +79,7 @@ static void note_view(struct kap_order *o)
         bool in_view = false;
         for (size_t i = 0; i < n && !in_view; i++)
             in_view = kap_str_is(ids[i], m->id);
-        if (m->in_view && !in_view)
+        if (m->in_view && !in_view && has_merged)
             m->apart_ns = apart_ns;
         m->in_view = in_view;
     }
@@ -204,8 +205,9 @@ static void on_entry(void *order, const struct kap_delivery_entry *e)
 static void on_step(void *order, enum kap_delivery_step step)
 {
     struct kap_order *o = order;
+    const bool has_merged = order_is_in_step(o);
     const unsigned epoch = ++o->epoch;
-    note_view(o);
+    note_view(o, has_merged);
     if (step == KAP_DELIVERY_LEFT)
         return;
     struct order_item *item = order_item_new(step == KAP_DELIVERY_JOINED ? ITEM_JOINED : ITEM_BEGAN, KAP_STR(""));
@@ -240,7 +242,7 @@ static void on_ticked(void *order)
         return;
     const uint64_t views = kap_delivery_stats(o->delivery).views;
     if (views != o->views)
-        note_view(o);
+        note_view(o, order_is_in_step(o));
     o->views = views;
     if (o->is_alone && !has_writes(o)) /* Later writes would overtake them. */
         set_has_members(o, false, 0);
