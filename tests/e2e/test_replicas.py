@@ -167,17 +167,25 @@ class Replicas(unittest.TestCase):
 
     @soak_only
     def test_a_member_that_has_waited_long_for_a_state_waits_for_one_late_answer_too(self):
+        # If each of its calls occupied a thread of the donor, it would have begun alone after this time.
+        self.check_late_answer(lambda taker: taker.stop(), 35)
+
+    @soak_only
+    def test_a_member_waits_for_a_silent_member_of_its_view_that_may_run_the_task(self):
+        self.check_late_answer(lambda taker: taker.kill(), 0)
+
+    def check_late_answer(self, end, waited_s):
         released = threading.Event()
         self.addCleanup(released.set)
         slow = Sink(lambda _: released.wait(60))
         self.addCleanup(slow.close)
         self.begin(f"|httpPost('{slow.url}').timeout(1m)")
         donor, taker = self.members
-        taker.stop()
+        end(taker)
         donor.write(f'm,host=h v=1 {START}', precision='s')
         wait_for('the task waits for its request, and so gives no state', slow.all)
         taker.start()
-        time.sleep(35)  # If each of its calls occupied a thread of the donor, it would have begun alone by then.
+        time.sleep(waited_s)
         self.assertEqual(taker.running(), set())
         failed = taker.stats('kapacitor_handover')['failed']
         wait_for('a transfer fails, after which the member asks who runs the task', lambda: taker.stats('kapacitor_handover')['failed'] > failed)

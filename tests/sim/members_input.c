@@ -104,6 +104,7 @@ struct input {
         int64_t checkpoint_at, state_ns;
         struct seeking {
             int64_t since, takes_at; /* since is 0 while the replica runs */
+            int64_t yields_since;    /* see struct seeker */
             size_t held;             /* the points of the log from here on are held for it */
             int64_t asked_ns;        /* the donor answers when it has reached this position */
             struct node *donor;      /* of `state` */
@@ -294,19 +295,23 @@ static void begin_replica(struct node *n, const struct replica *state, size_t fr
 /* Of members that all seek, the one with the newest state begins, and the others take its state. */
 static bool is_alone(const struct node *n)
 {
-    const struct process *run = &n->input->run;
-    const int64_t waits_ns = now(n) - run->seeking.since;
-    bool all_heard = true;
+    struct process *run = &n->input->run;
+    struct seeking *s = &run->seeking;
+    const int64_t waits_ns = now(n) - s->since;
+    bool all_heard = true, yields = false, awaits_fill = false;
     for (const struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++) {
         if (!run->members[o->number].is_listed || !o->core)
             continue;
         const struct process *there = &o->input->run;
         const bool is_first = there->state_ns > run->state_ns || (there->state_ns == run->state_ns && o < n);
-        if (!node_reaches(n, o) || there->is_stopped)
-            all_heard = false;
-        else if (waits_ns < (!there->seeking.since ? KAP_START_ABSENT_NS : is_first ? FILLED_NS : 0))
-            return false;
+        const bool is_heard = node_reaches(n, o) && !there->is_stopped;
+        all_heard &= is_heard;
+        yields |= is_heard ? !there->seeking.since : is_in_step(n, o);
+        awaits_fill |= is_heard && there->seeking.since && is_first;
     }
+    s->yields_since = !yields ? 0 : s->yields_since ? s->yields_since : now(n);
+    if ((yields && now(n) - s->yields_since < KAP_START_ABSENT_NS) || (awaits_fill && waits_ns < FILLED_NS))
+        return false;
     return all_heard || waits_ns > (n->input->disk.is_outlived ? KAP_START_ABSENT_NS : KAP_START_NS);
 }
 
@@ -317,12 +322,14 @@ static void look_for_state(struct node *n)
     if (s->donor && (!is_in_step(n, s->donor) || (s->command && !s->donor->core)))
         s->donor = NULL;
     if (!is_in_step(n, NULL))
-        s->asked_ns = 0;
+        s->asked_ns = s->yields_since = 0;
     if (s->since && !n->listed) /* It gets the task when it is added. */
         s->since = now(n) + 1;
     if (!s->since || !n->listed || !is_in_step(n, NULL))
         return;
     struct node *donor = s->donor ? NULL : find_donor(n);
+    if (donor)
+        s->yields_since = 0;
     if (!donor || now(n) < s->takes_at || !s->asked_ns)
         s->asked_ns = run->applied_ns;
     if (donor && now(n) >= s->takes_at && donor->input->run.applied_ns >= s->asked_ns) {
@@ -405,7 +412,7 @@ void input_write(struct node *n, struct request *r)
 static void end_merge(struct node *n)
 {
     struct process *run = &n->input->run;
-    run->merge.is_due = run->merge.has_theirs = run->merge.has_former = false;
+    run->merge.is_due = run->merge.has_theirs = false;
     run->merged = run->merge.epoch;
 }
 
@@ -462,7 +469,8 @@ static void continue_merge(struct node *n)
     if (merge->is_due)
         return;
     if (merge->has_theirs && run->applied_ns >= merge->until_ns) {
-        merge->former = run->known;
+        for (size_t i = 0; i < sizeof run->known.bits; i++) /* An earlier merge may not have ended. */
+            merge->former.bits[i] = run->known.bits[i] | (merge->has_former ? merge->former.bits[i] : 0);
         run->known = merge->theirs;
         merge->has_former = true;
         merge->has_theirs = false;
@@ -477,8 +485,10 @@ static void continue_merge(struct node *n)
         if (!run->is_stopped)
             kap_delivery_brought_all(n->core);
     }
-    if (merge->has_former && !merge->has_theirs && merge->unanswered == 0)
+    if (merge->has_former && !merge->has_theirs && merge->unanswered == 0) {
+        merge->has_former = false;
         end_merge(n);
+    }
 }
 
 /* ---- partial entries, as in src/cluster/input/selection.c ---- */

@@ -391,6 +391,18 @@ static int worth_as_donor(const struct kap_placement *p, const struct seeker *s,
     return there->presence != KAP_TASK_PRESENT ? 1 : first && strcmp(first, member) == 0 ? 3 : 2;
 }
 
+/* A silent member of the view may run the task. If it stays in the view, no merge follows, so a replica that began here would differ
+ * from that one for good. It soon answers or leaves the view. */
+static void note_waits(struct seeker *s, bool is_view_silent, int64_t now_ns)
+{
+    s->yields |= is_view_silent;
+    s->yields_since_ns = !s->yields ? 0 : s->yields_since_ns && !s->donor[0] ? s->yields_since_ns : now_ns;
+    if (s->awaits_fill)
+        s->awaited_ns = now_ns;
+    if (s->donor[0])
+        s->since_ns = now_ns;
+}
+
 bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t n, size_t *nheard)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
@@ -398,7 +410,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
     struct presence *presences = KAP_ARRAY(struct presence, n);
     const struct kap_placement placement = kap_cluster_placement(h->opts.cluster);
     int *best = KAP_ARRAY(int, n);
-    bool all_heard = true;
+    bool all_heard = true, is_view_silent = false;
     *nheard = 0;
     for (size_t i = 0; i < n; i++) {
         tasks[i]->donor[0] = '\0';
@@ -410,6 +422,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
             continue;
         if (!peers[p].linked || !handover_who(h, peers[p].id, tasks, n, HANDOVER_WHO_NS, presences)) {
             all_heard = false;
+            is_view_silent |= peers[p].linked && h->opts.feed.in_step(h->opts.feed.ctx, kap_str(peers[p].id));
             continue;
         }
         ++*nheard;
@@ -428,12 +441,8 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
             memcpy(tasks[i]->donor, peers[p].id, sizeof tasks[i]->donor);
         }
     }
-    for (size_t i = 0; i < n; i++) {
-        if (tasks[i]->awaits_fill)
-            tasks[i]->awaited_ns = handover_now(h);
-        if (tasks[i]->donor[0])
-            tasks[i]->since_ns = handover_now(h);
-    }
+    for (size_t i = 0; i < n; i++)
+        note_waits(tasks[i], is_view_silent, handover_now(h));
     kap_free(presences);
     kap_free(best);
     return all_heard;
@@ -485,8 +494,8 @@ struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n)
 static bool is_alone(struct kap_handover *h, const struct seeker *s, bool all_heard, size_t nheard)
 {
     const int64_t waits_ns = handover_now(h) - s->since_ns;
-    if ((s->yields && waits_ns < KAP_START_ABSENT_NS) || (s->awaits_fill && waits_ns < FILLED_NS) ||
-        (kap_tasks_fill(h->tasks) && waits_ns < KNOWN_NS) ||
+    if ((s->yields && handover_now(h) - s->yields_since_ns < KAP_START_ABSENT_NS) ||
+        (s->awaits_fill && waits_ns < FILLED_NS) || (kap_tasks_fill(h->tasks) && waits_ns < KNOWN_NS) ||
         (s->awaited_ns && handover_now(h) - s->awaited_ns < BEGINS_NS))
         return false;
     if (all_heard && nheard > 0)
@@ -512,6 +521,8 @@ void handover_seek(struct kap_handover *h)
     const bool was_in_step = feed->in_step(feed->ctx, KAP_STR(""));
     const bool all_heard = n > 0 && was_in_step && handover_find_donors(h, v, n, &nheard);
     const int64_t until_ns = handover_now(h) + TAKING_NS;
+    for (size_t i = 0; i < n && !was_in_step; i++)
+        v[i]->yields_since_ns = 0;
     for (size_t i = 0; i < n && was_in_step && feed->in_step(feed->ctx, KAP_STR("")); i++) {
         if (v[i]->is_needless || !takes_tasks(h)) {
             kap_tasks_let_go(h->tasks, kap_str(v[i]->id), true);
