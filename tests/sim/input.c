@@ -964,8 +964,9 @@ static void run(uint64_t seed)
         const bool is_one_of_two = members == 3 && members_view(m) == 2 && members_is_in_view(m, member);
         /* Two views of one member each remain. Both take writes, as the sides of a partition do. */
         const bool leaves_halves = (fault == KILL || fault == STOP) && is_one_of_two && members_views(m) == 2;
-        /* It has answered writes while both others were away. They get these only when it has restarted. */
-        const bool has_only_copy = fault == KILL && is_one_of_two && away_of_two >= 0 && away_of_two != member;
+        /* It has answered writes while it reached neither of the others. They get these only when it has restarted. */
+        const bool has_only_copy = fault == KILL && is_one_of_two && away_of_two >= 0 &&
+                                   (away_of_two != member || !members_are_linked(m));
         away_of_two = is_one_of_two && fault == DARK ? member : -1;
         const bool are_well = members_are_whole(m) && members_are_linked(m);
         in_order = in_order && !is_last && !leaves_halves && !has_only_copy && (fault != PART || are_well);
@@ -975,12 +976,57 @@ static void run(uint64_t seed)
     judge_as(m, "a random run", 0, in_order);
 }
 
-static void random_runs(void **state)
+/* Each member is suspended or cut off at random, whatever the others do, as on overloaded hosts. */
+static void stall_for(struct members *m, int members, enum fault fault, int64_t for_ns)
+{
+    static const int64_t longest_ns[] = { KAP_S, 5 * KAP_S, 12 * KAP_S };
+    void (*const set_away)(struct members *, int, bool) = fault == PAUSE ? members_freeze : members_cut;
+    int64_t changes_at[MEMBERS_MAX] = { 0 };
+    bool is_away[MEMBERS_MAX] = { false };
+    for (int64_t now = 0; now < for_ns; now += 20 * KAP_MS) {
+        for (int i = 0; i < members; i++) {
+            if (now < changes_at[i])
+                continue;
+            is_away[i] = !is_away[i];
+            set_away(m, i, is_away[i]);
+            const int64_t most_ns = longest_ns[kap_random_below(members_random(m), KAP_COUNT(longest_ns))];
+            changes_at[i] = now + (int64_t)kap_random_below(members_random(m), (uint64_t)most_ns);
+        }
+        members_run(m, 20 * KAP_MS);
+    }
+    for (int i = 0; i < members; i++)
+        set_away(m, i, false);
+}
+
+/* No order holds. But no process ends, and members are apart for less than the 30 s that a merge covers, so each point counts once. */
+static void stall(uint64_t seed)
+{
+    const int members = 2 + (int)(seed / 2 % 3);
+    struct members *m = cluster_of(seed, members, MEMBERS_BALANCER);
+    members_feed(m, 4, KAP_S, KAP_HOUR);
+    for (int round = 0; round < 3; round++) {
+        stall_for(m, members, seed % 2 ? PAUSE : DARK, 24 * KAP_S);
+        members_run(m, 8 * KAP_S);
+    }
+    judge_as(m, "random stalls", 0, false);
+}
+
+static void for_each_seed(void (*play)(uint64_t seed))
 {
     const char *number = getenv("KAP_SEEDS");
     const uint64_t seed = getenv("KAP_SEED") ? sim_seed() : 1, n = number ? strtoull(number, NULL, 10) : 20;
     for (uint64_t i = 0; i < n; i++)
-        run(seed + i);
+        play(seed + i);
+}
+
+static void random_runs(void **state)
+{
+    for_each_seed(run);
+}
+
+static void random_stalls(void **state)
+{
+    for_each_seed(stall);
 }
 
 #define TEST(name) cmocka_unit_test_teardown(name, count_failures)
@@ -1040,6 +1086,7 @@ int main(int argc, char **argv)
         TEST(a_stuck_reader_does_not_stop_the_others),
         TEST(all_readers_are_stuck),
         TEST(random_runs),
+        TEST(random_stalls),
     };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
