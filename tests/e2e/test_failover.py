@@ -116,12 +116,12 @@ class Failover(unittest.TestCase):
         survivor.write('m,host=a v=1')
         wait_for('the alert', lambda: any(d.event['message'] == 'looped' for d in sink.all()), MOVE_SECONDS)
 
-    def check_deadman(self, disturb, redundancy=1):
+    def check_deadman(self, disturb, redundancy=1, every=0.1):
         """Hosts fall silent around disturb(members, tasks). It returns the members that run, and leaves one task alone."""
         sink, hosts = Sink(), set(HOSTS)
         self.addCleanup(sink.close)
         members = self.start(3, lambda task: DEADMAN % (task, sink.url), redundancy)
-        feeder = Feeder(members[:1], lambda: ''.join(f'm,host={host} v=1 {time.time_ns()}\n' for host in tuple(hosts)), 0.1)
+        feeder = Feeder(members[:1], lambda: ''.join(f'm,host={host} v=1 {time.time_ns()}\n' for host in tuple(hosts)), every)
         self.addCleanup(feeder.stop)
         stays = min(members[1].running())
 
@@ -135,7 +135,7 @@ class Failover(unittest.TestCase):
 
         def has(host, level, count=1):
             return sum(e[0] == host and e[2] == level for e in events()[stays]) >= count
-        wait_for('the tasks know the hosts', lambda: feeder.sent >= 3 * 30)
+        wait_for('the tasks know the hosts', lambda: feeder.sent >= len(HOSTS) * 3 / every)
         hosts.remove('before')
         wait_for('a host is missed', lambda: has('before', 'CRITICAL', 2))
         hosts.remove('during')
@@ -156,11 +156,13 @@ class Failover(unittest.TestCase):
         self.check_deadman(kill)
 
     def test_a_deadman_whose_member_restarts_at_once_misses_no_interval(self):
+        """The member misses a write, and usually joins in a pause of the input."""
         def restart(members, _):
             members[-1].kill()
+            time.sleep(0.7)
             members[-1].start()
             return members
-        self.check_deadman(restart)
+        self.check_deadman(restart, every=0.6)
 
     def test_a_deadman_does_not_alert_for_missed_points_that_no_other_member_has_logged(self):
         sink, hosts = Sink(), set(HOSTS)

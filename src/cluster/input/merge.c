@@ -43,14 +43,20 @@ static bool await_answer(struct kap_order *o, int64_t position_ns, struct order_
     return true;
 }
 
+/* The input log has only positions, and notes a gap where they are not the times of the entries. Before it the time is estimated. */
+static int64_t time_of_missed(const struct order_response *r, int64_t position_ns)
+{
+    return position_ns > r->complete_after_ns ? position_ns : position_ns - (r->position_ns - r->clock_ns);
+}
+
 static void apply_missed(struct kap_order *o, struct order_response *r, const struct kap_entry_time *first)
 {
-    const int64_t since_ns = kap_known_since(o->known), behind_ns = r->position_ns - r->clock_ns;
+    const int64_t since_ns = kap_known_since(o->known);
     int64_t position_ns;
     for (struct kap_str bytes; order_next_entry(r, first->position_ns - 1, &position_ns, &bytes);)
         if (position_ns > since_ns)
             order_apply(o, bytes, kap_str_hash(bytes),
-                        &(struct kap_entry_time){ position_ns, KAP_MIN(position_ns - behind_ns, first->clock_ns),
+                        &(struct kap_entry_time){ position_ns, KAP_MIN(time_of_missed(r, position_ns), first->clock_ns),
                                                   first->ahead_ns });
 }
 
