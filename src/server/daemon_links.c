@@ -103,10 +103,15 @@ static void drained(void *ctx)
     sem_post(ctx);
 }
 
+/* A member that was suspended may have been removed since it was asked to leave. It could not join again if it left now. */
 static void drain_on_loop(void *arg)
 {
     struct draining *w = arg;
-    kap_alerts_drain(w->d->alerts, REMOVAL_DRAIN_NS, drained, &w->done);
+    struct kap_peer other;
+    if (kap_peers_list(w->d->peers, &other, 1) == 0)
+        drained(&w->done);
+    else
+        kap_alerts_drain(w->d->alerts, REMOVAL_DRAIN_NS, drained, &w->done);
 }
 
 static void stay_on_loop(void *arg)

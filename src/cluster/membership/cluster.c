@@ -120,6 +120,11 @@ static void members_removed(void *ctx, struct kap_str by)
     kap_cluster_touch(c);
 }
 
+bool kap_cluster_ends_tasks(const struct kap_cluster *c)
+{
+    return c->ends_tasks;
+}
+
 static void tasks_ended(void *arg)
 {
     struct kap_cluster *c = arg;
@@ -656,7 +661,7 @@ void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool 
     if (link)
         link->leaves = leaves;
     else
-        c->leaves = leaves;
+        c->leaves = leaves && c->nlinks > 0; /* It may have been removed already. */
     c->life_dirty = true;
     kap_cluster_touch(c);
 }

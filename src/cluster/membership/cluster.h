@@ -72,6 +72,9 @@ enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_
 /* After io.removed(): the tasks that this member had in its cluster are disabled; what is enabled from here on runs. Any
  * thread. */
 void kap_cluster_tasks_ended(struct kap_cluster *c);
+/* This member was removed, and its tasks are not disabled yet. They still process their backlog, but its former cluster makes
+ * the outputs for those points. Any thread. */
+bool kap_cluster_ends_tasks(const struct kap_cluster *c);
 /* Announces the leave and calls done(ctx) when the others know, or after a bounded time. */
 void kap_cluster_leave(struct kap_cluster *c, void (*done)(void *ctx), void *ctx);
 /* Closes sockets and timers, at once; the loop then runs until their handles are closed. */

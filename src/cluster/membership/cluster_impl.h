@@ -73,8 +73,8 @@ struct kap_cluster {
     bool was_working;
     int64_t all_agree_at_ns; /* until then it waits for the definitions of all members; INT64_MAX: of the first one */
     int64_t relist_at_ns; /* our entry in the list is looked at: another process may have written it; INT64_MAX: no */
-    bool ends_tasks;      /* it was removed and is alone: no place for tasks until those it has are disabled */
-    int64_t silent_at_ns; /* from then on, a member that was not heard counts as gone */
+    _Atomic bool ends_tasks; /* it was removed and is alone: no place for tasks until those it has are disabled */
+    int64_t silent_at_ns;    /* from then on, a member that was not heard counts as gone */
     bool list_dirty, life_dirty, removed_dirty, touched, closed, started;
     uint64_t next_token;
     void (*durable)(void *ctx, uint64_t token, enum kap_status status);

@@ -104,6 +104,8 @@ static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, s
     struct kap_once_service *s = ctx;
     struct kap_peer other;
     if (kap_peers_list(s->opts.peers, &other, 1) == 0) {
+        if (kap_cluster_ends_tasks(s->opts.cluster))
+            return KAP_ONCE_CANCELLED;
         (void)work->run(work->ctx, NULL);
         return KAP_ONCE_RAN;
     }
@@ -112,7 +114,7 @@ static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, s
     kap_loop_post(s->opts.loop, begin_call, c);
     enum kap_once_end end = await_answer(c, work->cancel);
     if (end == KAP_ONCE_RAN)
-        end = make_call(c, work, asked_ns);
+        end = kap_cluster_ends_tasks(s->opts.cluster) ? KAP_ONCE_CANCELLED : make_call(c, work, asked_ns);
     if (end == KAP_ONCE_KNOWN) {
         *ret = c->base.response;
         c->base.response.data = (struct kap_buf){ 0 };

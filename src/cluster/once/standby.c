@@ -181,6 +181,10 @@ enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct 
                                           int64_t flush_ns, struct kap_influxdb_write *w, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
+    if (!single && kap_cluster_ends_tasks(s->opts.cluster)) { /* These points may lack the responses to requests. */
+        w->lines = KAP_STR("");
+        w->points = 0;
+    }
     if (!is_for_another(s, task, single, &w->shared) || !kap_influxdb_name(s->opts.influxdb, w->cluster, &name)) {
         if (w->more)
             s->has_begun = true;
