@@ -120,9 +120,14 @@ static void room_at_influxdb(void *ctx)
     kap_engine_room(ctx);
 }
 
-static void store_events(void *alerts)
+static void store_events(void *daemon)
 {
-    kap_alerts_await_stored(alerts);
+    kap_alerts_await_stored(((struct kap_daemon *)daemon)->alerts);
+}
+
+static void store_state(void *daemon, struct kap_str task)
+{
+    kap_tasks_save_soon(((struct kap_daemon *)daemon)->tasks, task);
 }
 
 static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
@@ -193,7 +198,8 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                            .zone = &kap_zone_local,
                                            .once = d->services.once,
                                            .store_events = store_events,
-                                           .store_ctx = d->alerts };
+                                           .store_state = store_state,
+                                           .store_ctx = d };
     kap_daemon_input_log_ticks(d->input_log, &batches);
     kap_daemon_begin(d, KAP_PART_BATCHES);
     d->batches = kap_batches_new(&batches);

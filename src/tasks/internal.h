@@ -36,6 +36,7 @@ struct kap_running {      /* what was started here */
     uint64_t generation;  /* counts the starts */
     uint64_t saved_moves; /* kap_engine_task_moves() of the state that was written last */
     int64_t sought_ns;    /* see struct kap_task_here */
+    bool is_save_due;     /* see kap_tasks_save_soon() */
     bool seeking;         /* nothing runs yet: the state is asked for */
     bool leaving;         /* not placed here any more */
 };
@@ -91,7 +92,8 @@ struct kap_tasks {
     const struct kap_task_request *request; /* that is being processed; under the change lock. NULL: none */
     struct kap_fills *fills;                /* NULL: tasks are not filled */
     struct kap_timer saver;
-    int64_t save_at_ns; /* when the saver writes all checkpoints; monotonic */
+    _Atomic int64_t early_save_ns; /* how long the saver's latest run for kap_tasks_save_soon() took */
+    int64_t save_at_ns;            /* when the saver writes all checkpoints; monotonic */
     _Atomic bool saves_again;
 };
 
@@ -250,7 +252,6 @@ void kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, stru
 void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_buf *state, bool *changed);
 int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def,
                            const struct kap_task_begin *from); /* see stream/engine/recovery.h */
-void kap_tasks_save_soon(struct kap_tasks *t);                 /* the tasks that were not saved since their start */
 /* Its checkpoint is so recent that a recovery has the later points. */
 bool kap_tasks_is_saved_recently(struct kap_tasks *t, struct kap_str id);
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id);

@@ -172,11 +172,11 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     s->generation = kap_tasks_running(t, def->id).generation;
     /* The input log does not lead from its checkpoint to this state, or a standby has the checkpoint of the previous run. */
     if (opt.replica_ns || opt.held.recovery || opt.filled_from_ns || changed || def->reloading)
-        kap_tasks_save_soon(t);
+        kap_tasks_save_soon(t, def->id);
     if (!t->opt.source_start)
         return KAP_OK;
-    /* A member's checkpoint may have responses to the queries of other members. Its own record of queries is then older. */
-    if (s->from.is_restart && s->from.held.hold && def->type == KAP_TASK_BATCH)
+    /* The checkpoint may be newer than the server's record of queries, as when it has responses that other members have got. */
+    if (s->from.is_restart && def->type == KAP_TASK_BATCH)
         s->from.queried_ns = kap_tasks_saved_position(t, def->id);
     s->from.enabled_ns = def->reloading ? def->last_enabled_ns : 0;
     const struct kap_task_copy copy = { .graph = graph, .dbrps = def->dbrps, .ndbrps = def->ndbrps };

@@ -152,6 +152,8 @@ bool kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t sought_ns, 
 void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool keeps_checkpoint);
 /* Input was missed: a running task is stopped, its state kept, and starts again; see kap_tasks_options.seeks. */
 void kap_tasks_seek_again(struct kap_tasks *t, struct kap_str id);
+/* Writes the checkpoint of a task in a moment, instead of at the end of the interval. Any thread. */
+void kap_tasks_save_soon(struct kap_tasks *t, struct kap_str id);
 /* Saves all tasks soon: they have got points with earlier positions than their checkpoints, or other members lack these. Any thread. */
 void kap_tasks_save_again(struct kap_tasks *t);
 /* The checkpoint of a member that runs the task. This member keeps it, in case it has to take over. Refused

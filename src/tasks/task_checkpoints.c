@@ -10,7 +10,7 @@
 #include <stdatomic.h>
 
 #define GATHER_NS (100 * KAP_MS) /* for other tasks that start */
-enum { SAVED_TOGETHER = 64, SAVED_TOGETHER_BYTES = 4 << 20 };
+enum { SAVED_TOGETHER = 64, SAVED_TOGETHER_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
 
 static bool keeps(const struct kap_tasks *t)
 {
@@ -293,26 +293,41 @@ enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int6
     return st;
 }
 
-void kap_tasks_save_soon(struct kap_tasks *t)
+/* Returns the previous value. */
+static bool set_save_due(struct kap_tasks *t, struct kap_str id, bool is_due)
 {
-    kap_timer_within(&t->saver, GATHER_NS);
+    kap_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    const bool was_due = e && e->running.is_save_due;
+    if (e)
+        e->running.is_save_due = is_due;
+    kap_unlock(&t->lock);
+    return was_due;
+}
+
+/* A task with a large state and frequent queries must not keep the disk busy. The first checkpoint after a start does not wait. */
+void kap_tasks_save_soon(struct kap_tasks *t, struct kap_str id)
+{
+    const int64_t pause_ns = kap_tasks_running(t, id).saved_moves ? PAUSE_FACTOR * t->early_save_ns : 0;
+    (void)set_save_due(t, id, true);
+    kap_timer_within(&t->saver, KAP_MAX(GATHER_NS, pause_ns));
 }
 
 void kap_tasks_save_again(struct kap_tasks *t)
 {
     t->saves_again = true;
-    kap_tasks_save_soon(t);
+    kap_timer_within(&t->saver, GATHER_NS);
 }
 
-/* `only_new`: tasks that were not saved since their start. */
-static void save_all(struct kap_tasks *t, bool only_new, bool also_unchanged)
+/* `only_due`: tasks that have asked for it, or were not saved since their start. */
+static void save_all(struct kap_tasks *t, bool only_due, bool also_unchanged)
 {
     size_t n;
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     KAP_AUTO_FREE struct savings *all = KAP_NEW(struct savings);
     for (size_t i = 0; i < n && !t->ending; i++) {
-        if (v[i]->enabled && !(only_new && kap_tasks_running(t, v[i]->id).saved_moves) &&
-            begin_saving(t, v[i]->id, also_unchanged, &all->v[all->n]))
+        const bool is_due = set_save_due(t, v[i]->id, false) || !kap_tasks_running(t, v[i]->id).saved_moves;
+        if (v[i]->enabled && (is_due || !only_due) && begin_saving(t, v[i]->id, also_unchanged, &all->v[all->n]))
             all->bytes += all->v[all->n++].state.n;
         if (all->n == SAVED_TOGETHER || all->bytes >= SAVED_TOGETHER_BYTES)
             commit_all(t, all);
@@ -326,9 +341,12 @@ static void save_all(struct kap_tasks *t, bool only_new, bool also_unchanged)
 static int64_t save_due(void *ctx)
 {
     struct kap_tasks *t = ctx;
-    const bool is_early = kap_clock_mono(&kap_clock_system) < t->save_at_ns;
+    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
+    const bool is_early = began_ns < t->save_at_ns;
     const bool saves_again = atomic_exchange(&t->saves_again, false);
     save_all(t, is_early && !saves_again, saves_again);
+    if (is_early && !saves_again)
+        t->early_save_ns = kap_clock_mono(&kap_clock_system) - began_ns;
     kap_tasks_expire_parked(t);
     if (!is_early)
         t->save_at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;

@@ -4,17 +4,21 @@
 usage: test_once.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import collections
+import datetime
 import http.server
 import itertools
 import json
 import pathlib
+import re
+import signal
 import sys
 import threading
 import time
 import unittest
+import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, soak_only, wait_for, wait_one_view, wait_probes  # noqa: E402
+from cluster import Cluster, Sink, kill_together, soak_only, wait_for, wait_one_view, wait_probes  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -118,6 +122,73 @@ class Once(unittest.TestCase):
         self.assertEqual(len(sink.all()), 11)
         follower = next(m for m in self.members if not m.stats('kapacitor_alerts')['leads'])
         self.assertEqual(follower.stop(), 0, 'the sanitizer finds no leaked response')
+
+    def test_a_member_that_is_removed_while_suspended_can_be_added_again(self):
+        wait_one_view(self.make())
+        self.define('stream|from()')
+        staying, _, removed = sorted(self.members, key=lambda m: m.stats('kapacitor_alerts')['leads'])
+        path = f'/kapacitor/v1/cluster/members/{removed.member_id}'
+        self.addCleanup(removed.kill, signal.SIGCONT)
+        removed.kill(signal.SIGSTOP)
+        self.assertEqual(staying.request('DELETE', path, timeout=30)[0], 204)
+        removed.kill(signal.SIGCONT)
+        wait_for('it disables its task', lambda: removed.get('/tasks/task')['status'] == 'disabled' and not removed.running())
+        time.sleep(1.5)  # It has answered the old request to leave by then.
+        staying.client('kapacitor-ctl', 'member', 'add', removed.rpc_address)
+        wait_for('it runs the task again', removed.running)
+
+    def test_a_member_that_is_removed_with_a_backlog_leaves_its_requests_to_the_cluster(self):
+        released = threading.Event()
+        self.addCleanup(released.set)
+        written = []
+        influxdb = Endpoint(lambda request: written.extend(request.body.decode().splitlines()) or (204, b''))
+        self.addCleanup(influxdb.close)
+        staying, _, removed = self.make(INFLUXDB % influxdb.url + 'compression = "none"\n')
+        sink = Sink(lambda _: released.wait(60))
+        self.addCleanup(sink.close)
+        self.define(f"stream|from()|httpPost('{sink.url}').timeout(1m).codeField('code')" + OUT % 'm')
+        staying.write(''.join(f'm v={n} {n}\n' for n in range(1, 11)), 'd', 'r', 's')
+        wait_for('the first request', sink.all)
+        self.assertEqual(staying.request('DELETE', f'/kapacitor/v1/cluster/members/{removed.member_id}', timeout=40)[0], 204)
+        wait_for('it is alone', lambda: len(removed.statuses()) == 1)
+        released.set()
+        wait_for('it ends its task', lambda: removed.get('/tasks/task')['status'] == 'disabled' and not removed.running())
+        wait_for('the last request', lambda: 10 in self.posted(sink))
+        self.assertEqual([n for n in self.posted(sink) if n > 1], list(range(2, 11)))  # The first one was in progress.
+        wait_for('the points', lambda: len({line.split()[-1] for line in written}) == 10)
+        self.assertEqual([line for line in written if 'code=0i' in line], [])
+
+    def check_state_of_batch_task(self, names):
+        """InfluxDB holds the fourth response, so the state after three queries is the one to continue with."""
+        released, ends = threading.Event(), []
+        self.addCleanup(released.set)
+
+        def respond(request):
+            ends.extend(re.findall("time < '(.*?)'", urllib.parse.unquote_plus(request.path + request.body.decode())))
+            if len(set(ends)) > 3:
+                released.wait(60)
+            rows = [{'name': 'm', 'columns': ['time', 'v'], 'values': [['2020-01-01T00:00:00Z', 1]]}]
+            return 200, json.dumps({'results': [{'series': rows}]}).encode()
+        influxdb, sink = Endpoint(respond), self.sink()
+        self.addCleanup(influxdb.close)
+        self.members = self.enterContext(Cluster(BUILD, names, INFLUXDB % influxdb.url)).start().join().members
+        self.define(f"batch|query('SELECT v FROM d.r.m').period(1s).every(1s)|sum('v')|cumulativeSum('sum')|httpPost('{sink.url}')", 'batch')
+        third = datetime.datetime.fromisoformat(wait_for('three queries', lambda: sorted(set(ends))[2:])[0]).timestamp()
+        for member in self.members:
+            checkpoint = member.folder / 'data/checkpoints/task.checkpoint'
+            wait_for('the checkpoint', lambda c=checkpoint: c.exists() and json.loads(c.read_bytes().splitlines()[0])['position'] / 1e9 > third + 0.5)
+        kill_together(self.members)
+        released.set()
+        for member in self.members:
+            member.start(wait=False)
+        wait_for('later queries', lambda: len(sink.all()) >= 5, 30)
+        self.assertEqual(self.posted(sink)[:5], [1, 2, 3, 4, 5])
+
+    def test_the_state_of_a_batch_task_survives_a_crash_of_all_members(self):
+        self.check_state_of_batch_task(('a', 'b'))
+
+    def test_the_state_of_a_batch_task_survives_a_crash_of_a_single_server(self):
+        self.check_state_of_batch_task(('a',))
 
     @soak_only
     def test_requests_that_a_stop_cancels_raise_no_alert(self):

@@ -8,6 +8,7 @@
 #include "base/thread.h"
 #include "inputs/batch/source.h"
 #include "stream/engine/ordered.h"
+#include "stream/runtime/reach.h"
 #include "stream/runtime/run.h"
 
 #include <time.h>
@@ -375,6 +376,8 @@ static void run_due(struct kap_batches *b, int64_t now_ns)
         (void)kap_engine_with_task(b->opt.engine, kap_str(a->task), report_gap, &(struct gap){ a, left_out, tick_ns },
                                    NULL);
     const enum kap_status st = ask(a, tick_ns);
+    if (st == KAP_OK && b->opt.store_state && kap_graph_depends_on_past(a->graph))
+        b->opt.store_state(b->opt.store_ctx, kap_str(a->task));
     kap_lock(&b->lock);
     a->busy = false;
     b->queries++;

@@ -32,6 +32,9 @@ struct kap_batches_options {
                  struct kap_str unanswered); /* the same for the next process; may be NULL */
     void *done_ctx;
     void (*store_events)(void *ctx); /* waits until the events so far are delivered or stored; may be NULL */
+    /* Asks for a checkpoint of a task whose later results depend on its latest answer. Neither the input log nor a repeated query
+     * would bring that answer back after a crash. Must not wait; may be NULL. */
+    void (*store_state)(void *ctx, struct kap_str task);
     void *store_ctx;
 };
 

@@ -282,6 +282,12 @@ static void learn(struct kap_node *n, void *state, void *gs, const struct kap_po
     }
 }
 
+/* The topic has the level and the duration of an alert, but not the levels that decide on flapping. */
+static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+{
+    ret->has_history = ((const struct config *)node->config)->use_flapping;
+}
+
 const struct kap_node_run alert_run = {
     .on_past = KAP_PAST_STOPS,
     .recovers = true,
@@ -304,6 +310,7 @@ const struct kap_node_run alert_run = {
     .counters = counters,
     .why = why,
     .learn = learn,
+    .reach = reach,
     .lost_past = alert_lost_past,
     .needs = alert_needs,
     .expressions = alert_expressions,

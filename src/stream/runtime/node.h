@@ -84,6 +84,7 @@ struct kap_node_reach {
     int64_t partial_ns;                 /* after a start without state it emits incomplete results for so long */
     int64_t partial_results;            /* or so many of them for each group */
     bool unlimited;                     /* all points that ever came: it cannot be filled */
+    bool has_history;                   /* it has earlier messages in its state, and is not filled with them */
     const struct kap_graph_node *after; /* a node that is no parent, and whose needs come first; NULL: none */
 };
 

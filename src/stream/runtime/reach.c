@@ -143,6 +143,18 @@ int64_t *kap_reach_by_node(struct kap_graph *g, int64_t interval_ns)
     return reaches;
 }
 
+bool kap_graph_depends_on_past(const struct kap_graph *g)
+{
+    for (size_t i = 0; i < g->n; i++) {
+        if (!g->nodes[i]->type->run)
+            continue;
+        const struct kap_node_reach own = own_reach(g->nodes[i]);
+        if (own.ns || own.points || own.unlimited || own.has_history || lasting_functions(g->nodes[i]).has_state)
+            return true;
+    }
+    return false;
+}
+
 /* Below a shift the time of a message does not show how much of the past it has. */
 struct kap_partial_reach kap_reach_partial(const struct kap_graph_node *node, const bool *kept)
 {

@@ -23,6 +23,8 @@ struct kap_graph_reach kap_graph_reach_lost(struct kap_graph *g, int64_t interva
 struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval_ns);
 /* By the index of each node, how much of the past it needs for exact results; INT64_MAX: all of it. The caller frees the array. */
 int64_t *kap_reach_by_node(struct kap_graph *g, int64_t interval_ns);
+/* Whether the results for a point or a batch depend on earlier ones. */
+bool kap_graph_depends_on_past(const struct kap_graph *g);
 
 struct kap_partial_reach {
     int64_t ns, results;

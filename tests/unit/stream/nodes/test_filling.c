@@ -30,6 +30,32 @@ static struct kap_graph_reach reach_of(const char *nodes)
     return reach;
 }
 
+TEST(some_batch_tasks_depend_on_earlier_queries)
+{
+    static const struct {
+        const char *nodes;
+        bool depends;
+    } cases[] = {
+        { "|mean('v')|alert().crit(lambda: \"mean\" > 1).stateChangesOnly()", false },
+        { "|derivative('v')|stateCount(lambda: TRUE)|cumulativeSum('v')", false }, /* Each batch begins anew. */
+        { "|mean('v')|stateCount(lambda: TRUE)", true },
+        { "|mean('v')|derivative('mean')", true },
+        { "|mean('v')|cumulativeSum('mean')", true },
+        { "|mean('v')|window().period(1h)", true },
+        { "|mean('v')|eval(lambda: count()).as('n')", true },
+        { "|alert().crit(lambda: sigma(\"v\") > 3)", true },
+        { "|alert().crit(lambda: \"v\" > 1).flapping(0.25, 0.5)", true },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_FREE char *text = kap_asprintf("batch|query('SELECT v FROM d.r.m').period(1m).every(1m)%s",
+                                                cases[i].nodes);
+        struct kap_graph *g = graph_of(text);
+        if (kap_graph_depends_on_past(g) != cases[i].depends)
+            fail_msg("%s", cases[i].nodes);
+        kap_graph_unref(g);
+    }
+}
+
 TEST(needs_add_up_along_a_path)
 {
     static const struct {
@@ -239,6 +265,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(needs_add_up_along_a_path),
+        cmocka_unit_test(some_batch_tasks_depend_on_earlier_queries),
         cmocka_unit_test(points_are_equal_by_series_and_time),
         cmocka_unit_test(a_filled_task_goes_on_like_one_that_ran_all_the_time),
         cmocka_unit_test(outputs_are_closed),
