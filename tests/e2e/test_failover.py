@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Feeder, Sink, identity, kill_together, wait_for, wait_one_view  # noqa: E402
+from cluster import Cluster, Failed, Feeder, Sink, identity, kill_together, wait_for, wait_one_view, wait_settled  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 NO_CHECKPOINT = 'task continues without a checkpoint'
@@ -94,6 +94,23 @@ class Failover(unittest.TestCase):
         self.await_placement(left, 2)
         self.check_sums(left[0])
         self.assertEqual([m.log.read_text().count(NO_CHECKPOINT) for m in left], warnings)
+
+    def test_a_member_that_is_removed_while_suspended_sends_no_old_alerts(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        members = self.start(3, lambda task: f"stream|from()|alert().id('{task}').crit(lambda: \"v\" > 0).post('{sink.url}')")
+        _, removed, leader = sorted(members, key=lambda m: m.stats('kapacitor_alerts')['leads'])
+        path = f'/kapacitor/v1/cluster/members/{removed.member_id}'
+        self.addCleanup(removed.kill, signal.SIGCONT)
+        removed.kill(signal.SIGSTOP)
+        leader.write('m v=1')
+        self.assertEqual(leader.request('DELETE', path, timeout=30)[0], 204)
+        leader.write('m v=0')
+        wait_for('the alerts and their recoveries', lambda: len(sink.all()) >= 2 * len(self.tasks), MOVE_SECONDS)
+        removed.kill(signal.SIGCONT)
+        wait_for('it is alone, and has ended its tasks', lambda: len(removed.statuses()) == 1 and not removed.running())
+        wait_settled([removed])
+        self.assertEqual(collections.Counter(d.event['level'] for d in sink.all()), dict.fromkeys(('CRITICAL', 'OK'), len(self.tasks)))
 
     def test_a_stop_takes_no_round_trip_for_each_task(self):
         leaving, staying = self.start(2, lambda task: SUM, 2, tasks=100)

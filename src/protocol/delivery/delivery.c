@@ -308,6 +308,8 @@ void kap_delivery_detach(struct kap_delivery *d)
 {
     delivery_enter(d);
     log_drop_pending(d);
+    while (d->proposals.first)
+        proposal_free(d, d->proposals.first);
 }
 
 /* ---- time ---- */

@@ -286,7 +286,7 @@ void kap_delivery_pause(struct kap_delivery *d, int64_t until_ns);
 /* Before the state of a task is handed over: its receiver does not raise the events in it, and its later events would make them old.
  * The log has the events that were submitted so far when executed() has reached the returned number. */
 uint64_t kap_delivery_flush(struct kap_delivery *d);
-/* This member was removed from its cluster: pending events belong to the others. */
+/* This member was removed from its cluster: pending events belong to the others, as do those that are not accepted yet. */
 void kap_delivery_detach(struct kap_delivery *d);
 
 void kap_delivery_tick(struct kap_delivery *d);
