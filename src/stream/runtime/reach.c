@@ -148,6 +148,8 @@ bool kap_graph_depends_on_past(const struct kap_graph *g)
     for (size_t i = 0; i < g->n; i++) {
         if (!g->nodes[i]->type->run)
             continue;
+        if (g->nodes[i]->nparents > 1) /* It holds the messages of the parent that is ahead. */
+            return true;
         const struct kap_node_reach own = own_reach(g->nodes[i]);
         if (own.ns || own.points || own.unlimited || own.has_history || lasting_functions(g->nodes[i]).has_state)
             return true;

@@ -38,6 +38,7 @@ TEST(some_batch_tasks_depend_on_earlier_queries)
     } cases[] = {
         { "|mean('v')|alert().crit(lambda: \"mean\" > 1).stateChangesOnly()", false },
         { "|derivative('v')|stateCount(lambda: TRUE)|cumulativeSum('v')", false }, /* Each batch begins anew. */
+        { "|union(batch|query('SELECT v FROM d.r.m').period(1m).every(1m).offset(5m))", true },
         { "|mean('v')|stateCount(lambda: TRUE)", true },
         { "|mean('v')|derivative('mean')", true },
         { "|mean('v')|cumulativeSum('mean')", true },
