@@ -170,8 +170,10 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     if (!kap_tasks_is_placed(t, def->id) && t->opt.gives && t->opt.gives(t->opt.placed_ctx, def->id))
         kap_tasks_set_presence(t, def->id, false, true);
     s->generation = kap_tasks_running(t, def->id).generation;
-    /* The input log does not lead from its checkpoint to this state, or a standby has the checkpoint of the previous run. */
-    if (opt.replica_ns || opt.held.recovery || opt.filled_from_ns || changed || def->reloading)
+    /* The input log does not lead from its checkpoint to this state, or a standby has the checkpoint of the previous run.
+     * A task that may move needs a first checkpoint too, as only that lets its `stats` nodes continue their intervals. */
+    const bool may_move = t->opt.keeps_copies && t->opt.keeps_copies(t->opt.placed_ctx);
+    if (opt.replica_ns || opt.held.recovery || opt.filled_from_ns || changed || def->reloading || may_move)
         kap_tasks_save_soon(t, def->id);
     if (!t->opt.source_start)
         return KAP_OK;

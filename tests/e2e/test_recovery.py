@@ -91,6 +91,14 @@ class Recovery(unittest.TestCase):
         for member in members or self.members:
             wait_for('a checkpoint', (member.folder / 'data/checkpoints/t.checkpoint').exists)
 
+    @soak_only
+    def test_a_new_task_that_may_move_has_a_checkpoint_at_once(self):
+        owner, _ = self.make_with_one_replica(COUNT)
+        time.sleep(14)  # All tasks are saved 2 s after a change of the members, which includes the end of their first 10 s.
+        owner.post('/tasks', {'id': 'new', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': 'stream|from()|deadman(0.0, 5s)'})
+        for member in self.members:
+            wait_for('the checkpoint', (member.folder / 'data/checkpoints/new.checkpoint').exists)
+
     def test_all_are_killed_before_the_first_checkpoint(self):
         self.make(COUNT)
         self.points(1, 600)
