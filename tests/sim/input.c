@@ -718,6 +718,25 @@ static void a_follower_joins_the_view_that_its_leader_has_joined(void **state)
     }
 }
 
+/* It hears the other view shortly before it stops listening. With its old rows it would queue notifications, as for a silence that has ended. */
+static void a_leader_that_gives_way_decides_nothing(void **state)
+{
+    struct members *m = balanced(1, 3);
+    const int leader = members_leader(m);
+    int decides_ms = 0;
+    members_run(m, 3 * KAP_S);
+    members_partition(m, 1U << leader);
+    members_away(m, PAUSE, leader, 4900 * KAP_MS);
+    members_run(m, 850 * KAP_MS);
+    members_partition(m, 0);
+    for (int ms = 0; ms < 2000; ms++) {
+        members_run(m, KAP_MS);
+        decides_ms += members_decides(m, leader);
+    }
+    judge(m, "a leader gives way", 0);
+    assert_int_equal(decides_ms, 0);
+}
+
 /* In different parts of the world. */
 static void far_apart(void **state)
 {
@@ -1073,6 +1092,7 @@ int main(int argc, char **argv)
         TEST(a_former_leader_hears_only_a_follower_of_the_next),
         TEST(the_leader_returns_during_a_claim),
         TEST(a_follower_joins_the_view_that_its_leader_has_joined),
+        TEST(a_leader_that_gives_way_decides_nothing),
         TEST(far_apart),
         TEST(each_member_answers_at_once),
         TEST(kept_and_sent_again),

@@ -1006,6 +1006,11 @@ void members_away(struct members *m, enum fault fault, int member, int64_t for_n
         m->returned_at = m->sim->now_ns;
 }
 
+bool members_decides(const struct members *m, int member)
+{
+    return kap_delivery_decides(m->nodes[member].core);
+}
+
 bool members_is_up(const struct members *m, int member)
 {
     return m->nodes[member].core;

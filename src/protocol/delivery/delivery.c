@@ -170,7 +170,7 @@ void kap_delivery_state_changed(struct kap_delivery *d, struct kap_str topic, st
 bool kap_delivery_decides(const struct kap_delivery *d)
 {
     return d->view.role == LEADS && !(d->view.leaving && d->view.n > 1) && !join_is_receiving(d) &&
-           !view_awaits_rival(d) && d->now >= d->listens_until;
+           !view_awaits_rival(d) && !d->view.better_at && d->now >= d->listens_until;
 }
 
 bool kap_delivery_has_pending(const struct kap_delivery *d, struct kap_str topic, struct kap_str id)
