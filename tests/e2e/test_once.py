@@ -326,10 +326,15 @@ class Once(unittest.TestCase):
         self.addCleanup(influx.close)
         cluster = self.enterContext(Cluster(BUILD, ('serverA', 'serverB'), f'{INFLUXDB % influx.url}  compression = "none"\n'))
         members = cluster.start().join().members
-        members[0].post('/tasks', {'id': 'task', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': 'stream|from()' + OUT % 'out'})
+        # After the restart one member replays the first point. It also writes for some of the tasks, and the long
+        # flushInterval puts the second point into the same request.
+        tasks = {f't{n}' for n in range(6)}
+        for task in tasks:
+            members[0].post('/tasks', {'id': task, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled',
+                                       'script': 'stream|from()' + (OUT % task).replace('100ms', '1s')})
 
         def write(second):
-            wait_for('both run the task', lambda: all(m.running() for m in members), 30)
+            wait_for('both run the tasks', lambda: all(m.running() == tasks for m in members), 30)
             members[0].write(f'm v=1 {second}', 'd', 'r', 's')
         write(1)
         for member in members:
@@ -339,8 +344,9 @@ class Once(unittest.TestCase):
         wait_for('the queue is sent', lambda: self.written)
         write(2)
         wait_for('both replicas know that the point is written',
-                 lambda: all(m.get('/tasks/task')['stats']['node-stats']['influxdb_out2']['points_written'] for m in members))
-        self.assertEqual(self.written.count('out v=1 2000000000'), 1)
+                 lambda: all(m.get(f'/tasks/{task}')['stats']['node-stats']['influxdb_out2']['points_written']
+                             for m in members for task in tasks))
+        self.assertCountEqual([line.split()[0] for line in self.written if line.endswith(' 2000000000')], tasks)
 
     def test_a_request_in_progress_is_not_repeated_when_the_leader_is_killed(self):
         """The task runs on the two followers only, so one of them makes the request."""

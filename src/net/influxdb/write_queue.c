@@ -69,6 +69,7 @@ void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e)
     struct kap_write_entry *begun = q->open.first ? take_open(q, e) : NULL;
     if (begun) {
         begun->more = e->more;
+        begun->shared |= e->shared; /* Other replicas write the lines that they hold unless these are reported. */
         begun->ready_ns = e->since_ns;
         kap_buf_add(&begun->lines, kap_buf_str(&e->lines));
         begun->bytes = begun->lines.n;

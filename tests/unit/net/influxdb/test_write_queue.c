@@ -1,4 +1,5 @@
 #include "net/influxdb/cut.h"
+#include "net/influxdb/influxdb.h"
 #include "net/influxdb/write_queue.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -336,6 +337,27 @@ TEST(parts_of_a_request_go_together)
     assert_int_equal(count.done, 2);
 }
 
+static void count_reported(void *points, const struct kap_influxdb_write *w, int64_t ready_ns)
+{
+    *(int64_t *)points += w->points;
+}
+
+TEST(a_request_is_reported_if_other_replicas_hold_any_of_its_parts)
+{
+    for (int shared = 0; shared < 4; shared++) {
+        int64_t reported = 0;
+        struct kap_write_entry *first = request("a"), *second = request("b");
+        first->more = true;
+        first->shared = shared & 1;
+        second->shared = shared & 2;
+        kap_write_queue_on_end(queue, count_reported, &reported);
+        kap_write_queue_add(queue, first);
+        kap_write_queue_add(queue, second);
+        answers("ab", 204, "");
+        assert_int_equal(reported, shared ? 2 : 0);
+    }
+}
+
 /* --- on disk --- */
 
 static const struct kap_spool_folder *place(void)
@@ -581,6 +603,7 @@ int main(void)
         QUEUE_TEST(what_nobody_makes_is_waited_for),
         QUEUE_TEST(the_oldest_points_go_first),
         QUEUE_TEST(parts_of_a_request_go_together),
+        QUEUE_TEST(a_request_is_reported_if_other_replicas_hold_any_of_its_parts),
 #define DISK_TEST(t) cmocka_unit_test_setup_teardown(t, set_up_disk, tear_down_disk)
         DISK_TEST(a_crash_costs_the_last_moment),
         DISK_TEST(what_was_taken_does_not_come_again),
