@@ -621,6 +621,8 @@ static void write_to_log(struct kap_input *in, bool is_read)
     struct kap_engine *e = in->engine;
     const int64_t time_ns = in->at.position_ns ? in->at.position_ns : kap_clock_wall(e->clock);
     in->logged_ns = e->logged_ns = KAP_MAX(e->logged_ns + 1, time_ns);
+    if (in->at.position_ns) /* An entry that this member had missed comes after its own ones, also for held input. */
+        in->at.position_ns = in->logged_ns;
     if (in->is_logged)
         e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read);
 }

@@ -326,6 +326,22 @@ TEST(a_task_with_the_state_of_another_member_has_its_output)
     for_seeds(20, check_transfer);
 }
 
+/* A member that joins a view gets the entries that it has missed after its own, although their positions are earlier. */
+TEST(a_task_that_begins_alone_gets_the_missed_entries_that_were_held)
+{
+    struct member *m = member_new(1, 0);
+    struct kap_hold *hold = kap_engine_hold(m->engine, &db_rp, 1, 1 << 20);
+    const uint32_t since = kap_hold_mark(hold);
+    apply(m, 200, "m own=1");
+    const int64_t held_ns = kap_engine_position(m->engine);
+    apply(m, 100, "m missed=1");
+    start(m, FROM "|gather()",
+          (struct kap_task_options){ .held = { .hold = hold, .since = since, .after_ns = held_ns } });
+    expect(m, "100: m missed=1 100\n");
+    kap_hold_free(hold);
+    member_free(m);
+}
+
 /* ---- tasks whose member has failed ---- */
 
 static struct kap_recovery *recovery_of(struct member *m, const struct entry *from, const struct entry *end)
@@ -423,6 +439,7 @@ int main(void)
         cmocka_unit_test(the_end_of_the_order_returns_to_the_local_clock),
         cmocka_unit_test(the_output_is_the_same_however_ticks_are_placed),
         cmocka_unit_test(a_task_with_the_state_of_another_member_has_its_output),
+        cmocka_unit_test(a_task_that_begins_alone_gets_the_missed_entries_that_were_held),
         cmocka_unit_test(stats_report_the_intervals_since_the_checkpoint_if_the_input_log_is_complete),
     };
     return RUN_TESTS(tests);
