@@ -117,7 +117,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
     waiting = {'unit': f'KAP_SOAK=1 {unit_tests(b)}',
                'golden': f'scripts/run-golden {b.release}',
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
-               'stalls': f'{PYTHON} tests/soak/stalls.py {b.release} {seed}',
+               **{f'stalls.{copies}': f'{PYTHON} tests/soak/stalls.py {b.release} {seed} {copies}' for copies in range(3)},
                'kills': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
                'kubernetes': f'{PYTHON} tests/soak/kubernetes.py'}
     alone = {'escalations': f'bench/escalations {b.release}',

@@ -205,11 +205,14 @@ static void store_outputs(void *ctx)
     kap_influxdb_store(d->influxdb);
 }
 
-static void saved(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
-                  int64_t position_ns)
+static void saved(void *ctx, const struct kap_saved_task *task)
 {
-    const struct kap_daemon *d = ctx;
-    kap_handover_saved(d->handover, id, run_ns, graph, state, position_ns);
+    kap_handover_saved(((const struct kap_daemon *)ctx)->handover, task);
+}
+
+static int64_t position(void *ctx)
+{
+    return kap_handover_position(((const struct kap_daemon *)ctx)->handover);
 }
 
 static void deleted(void *ctx, struct kap_str id, int64_t run_ns)
@@ -296,6 +299,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->store_outputs = store_outputs;
     ret->keeps_copies = keeps_copies;
     ret->saved = saved;
+    ret->position = position;
     ret->deleted = deleted;
     ret->in_step = changes_together;
     ret->are_divided = are_divided;

@@ -33,6 +33,16 @@ struct kap_task_filling {
     int64_t limit_ns;                    /* after which a task begins in any case; 0: 30 s */
 };
 
+struct kap_saved_task { /* a checkpoint for other members; all is borrowed */
+    struct kap_str id, state;
+    int64_t run_ns;
+    uint64_t graph;
+    int64_t position_ns;
+    /* The state has all input up to this position, which is later than `position_ns` if the task is idle. 0: it is a batch task,
+     * whose position is the time of a query. */
+    int64_t input_ns;
+};
+
 struct kap_tasks_options {
     struct kap_definitions *definitions;
     struct kap_engine *engine;           /* NULL: tasks are kept but never run */
@@ -59,8 +69,8 @@ struct kap_tasks_options {
     void (*store_outputs)(void *ctx);
     bool (*keeps_copies)(void *ctx); /* Members may keep the checkpoints of tasks that they do not run. May be NULL. */
     /* A checkpoint was written. On the timer of the checkpoints. May be NULL. */
-    void (*saved)(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
-                  int64_t position_ns);
+    void (*saved)(void *ctx, const struct kap_saved_task *task);
+    int64_t (*position)(void *ctx); /* of the latest entry that the engine was given; needed with `saved` */
     /* A task was deleted, here or by another member, and has stopped here; `run_ns`: when it was last started. Must
      * not call back. May be NULL. */
     void (*deleted)(void *ctx, struct kap_str id, int64_t run_ns);
@@ -74,7 +84,7 @@ struct kap_tasks_options {
      * nodes take their levels from there. Unless `run_ns` is 0, also those of that run on other members; true: there are
      * other members. May be NULL. */
     bool (*reloads)(void *ctx, struct kap_str id, int64_t run_ns);
-    void *placed_ctx; /* of these nine */
+    void *placed_ctx; /* of the functions from `placed` on */
     /* Directory of the states of running tasks. They are saved by kap_tasks_stop(), before a reload, and every
      * interval (0: only then), and used at the next start. Borrowed. NULL: states are not kept. */
     const char *checkpoints;
@@ -158,8 +168,7 @@ void kap_tasks_save_soon(struct kap_tasks *t, struct kap_str id);
 void kap_tasks_save_again(struct kap_tasks *t);
 /* The checkpoint of a member that runs the task. This member keeps it, in case it has to take over. Refused
  * (KAP_ESTATE) while this member runs the task. */
-enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph,
-                                    struct kap_str state, int64_t position_ns, struct kap_error *err);
+enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, const struct kap_saved_task *task, struct kap_error *err);
 
 /* Enabled tasks: where they read from, and since when they run. In byte order of their IDs. */
 struct kap_task_input {

@@ -80,16 +80,19 @@ bool kap_tasks_is_saved_recently(struct kap_tasks *t, struct kap_str id)
            (!span_ns || kap_clock_wall(t->opt.clock) - kap_checkpoint_time(t->opt.checkpoints, id) <= span_ns);
 }
 
+static bool is_stream_task(struct kap_tasks *t, struct kap_str id)
+{
+    struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
+    const bool streams = def && def->type == KAP_TASK_STREAM;
+    kap_definition_unref(def);
+    return streams;
+}
+
 /* The task has a new checkpoint in each interval, also if its state is empty or unchanged. So a member that takes it over can tell from
  * the age of its copy whether it lacks points. */
 static bool is_always_saved(struct kap_tasks *t, struct kap_str id)
 {
-    struct kap_definition *def = t->opt.keeps_copies && t->opt.keeps_copies(t->opt.placed_ctx)
-                                     ? kap_tasks_get(t, KAP_DEFINITION_TASK, id)
-                                     : NULL;
-    const bool streams = def && def->type == KAP_TASK_STREAM;
-    kap_definition_unref(def);
-    return streams;
+    return t->opt.keeps_copies && t->opt.keeps_copies(t->opt.placed_ctx) && is_stream_task(t, id);
 }
 
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)
@@ -187,7 +190,7 @@ struct saving { /* a checkpoint that is written, and not committed */
     enum kap_status status; /* KAP_ENOTFOUND: the task has no state */
     char *temporary;
     struct kap_buf state;
-    int64_t position_ns;
+    int64_t position_ns, input_ns; /* see struct kap_saved_task */
 };
 
 /* The state is copied on the task's worker, part by part, and written here. False: the latest checkpoint stays. */
@@ -198,6 +201,7 @@ static bool begin_saving(struct kap_tasks *t, struct kap_str id, bool also_uncha
     ret->moves = ret->running.graph == 0 ? 0 : kap_engine_task_moves(t->opt.engine, id);
     if (ret->moves == 0 || (ret->moves == ret->running.saved_moves && !also_unchanged && !is_always_saved(t, id)))
         return false;
+    ret->input_ns = t->opt.saved && is_stream_task(t, id) ? t->opt.position(t->opt.placed_ctx) : 0;
     ret->status = write_state(t, id, ret->running.graph, &ret->temporary, t->opt.saved ? &ret->state : NULL,
                               &ret->position_ns, &err);
     if (ret->status == KAP_OK || ret->status == KAP_ENOTFOUND)
@@ -228,8 +232,8 @@ static void commit(struct kap_tasks *t, const struct saving *s)
     if (st != KAP_OK)
         log_failure("task's state is not kept", s->id, &err);
     else if (s->status == KAP_OK && t->opt.saved)
-        t->opt.saved(t->opt.placed_ctx, s->id, s->running.run_ns, s->running.graph, kap_buf_str(&s->state),
-                     s->position_ns);
+        t->opt.saved(t->opt.placed_ctx, &(struct kap_saved_task){ s->id, kap_buf_str(&s->state), s->running.run_ns,
+                                                                  s->running.graph, s->position_ns, s->input_ns });
 }
 
 struct savings { /* they wait together for their outputs */
@@ -273,17 +277,16 @@ void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
     }
 }
 
-/* Positions are the same in the input logs of all members. */
-enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph,
-                                    struct kap_str state, int64_t position_ns, struct kap_error *err)
+enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, const struct kap_saved_task *task, struct kap_error *err)
 {
+    const struct kap_str id = task->id;
     KAP_AUTO_FREE char *temporary = NULL;
     if (!keeps(t))
         return kap_fail(err, KAP_ESTATE, "checkpoints are not kept here");
-    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, graph, state, position_ns, &temporary, err));
+    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, task->graph, task->state, task->position_ns, &temporary, err));
     kap_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
-    const bool wanted = def && def->enabled && def->run_ns == run_ns && kap_tasks_running(t, id).run_ns == 0;
+    const bool wanted = def && def->enabled && def->run_ns == task->run_ns && kap_tasks_running(t, id).run_ns == 0;
     enum kap_status st = wanted ? kap_checkpoint_commit(t->opt.checkpoints, id, temporary, err)
                                 : kap_fail(err, KAP_ESTATE, "the task runs here, or is not enabled in that form");
     if (!wanted)

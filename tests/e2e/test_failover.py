@@ -95,6 +95,24 @@ class Failover(unittest.TestCase):
         self.check_sums(left[0])
         self.assertEqual([m.log.read_text().count(NO_CHECKPOINT) for m in left], warnings)
 
+    def test_a_point_that_two_views_have_logged_counts_once_after_a_failover(self):
+        """The standby has logged the point at a later position than the member whose checkpoint it has."""
+        members = self.start(2, lambda task: SUM, tasks=8)
+        standby, owner = members
+        for member, other in (owner, standby), (standby, owner):
+            other.kill(signal.SIGSTOP)
+            member.kill(signal.SIGCONT)
+            wait_for('it continues alone', lambda m=member: m.running() == self.tasks, 2 * MOVE_SECONDS)
+            member.write('m v=1 1')
+        owner.kill(signal.SIGCONT)
+        wait_one_view(members)
+        self.await_placement(members, 1)
+        kept = standby.stats('kapacitor_handover')['checkpoints_kept'] + 2 * len(owner.running())
+        wait_for('new checkpoints', lambda: standby.stats('kapacitor_handover')['checkpoints_kept'] >= kept)
+        owner.kill()
+        self.await_placement([standby], 1)
+        self.check_sums(standby)
+
     def test_a_member_that_is_removed_while_suspended_sends_no_old_alerts(self):
         sink = Sink()
         self.addCleanup(sink.close)

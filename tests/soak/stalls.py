@@ -2,7 +2,7 @@
 """Three members are suspended at random, often several at once, as on hosts that are overloaded. Each write that got 204
 counts once in the state of each replica, and raises its alert.
 
-usage: stalls.py BUILD SEED
+usage: stalls.py BUILD SEED [TASK_REDUNDANCY]
 """
 import contextlib
 import http.client
@@ -19,6 +19,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'e2e'))
 from cluster import Cluster, Failed, Sink, wait_for, wait_one_view, wait_settled  # noqa: E402
 
 SECONDS, CLIENTS, TASKS = 45, 3, ('t0', 't1', 't2')
+REDUNDANCY = int(sys.argv[3]) if len(sys.argv) > 3 else 0
 SCRIPT = """stream|from().measurement('m')|stateCount(lambda: TRUE)|httpOut('out')
 stream|from().measurement('m').groupBy('n')|alert().id('{{ .TaskName }} {{ index .Tags "n" }}').crit(lambda: TRUE).post('%s')"""
 
@@ -43,15 +44,18 @@ def stall(member, chance, stopping):
         member.kill(signal.SIGCONT)
 
 
-def count(member, task):
+def check_count(member, task, expected):
     series, = member.get(f'/tasks/{task}/out')['series']
-    return series['values'][0][series['columns'].index('state_count')]
+    count = series['values'][0][series['columns'].index('state_count')]
+    if count != expected:
+        raise Failed(f'it counts {count}')
+    return True
 
 
 def play(members, sink, seed):
     for task in TASKS:
         members[0].post('/tasks', {'id': task, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': SCRIPT % sink.url})
-    wait_for('the tasks run', lambda: all(member.running() >= set(TASKS) for member in members))
+    wait_for('the tasks run', lambda: sum(len(member.running()) for member in members) == len(TASKS) * (REDUNDANCY or len(members)))
     numbers, stopping = itertools.count(), threading.Event()
     with ThreadPoolExecutor(CLIENTS + len(members)) as pool:
         jobs = [pool.submit(write, members, numbers, stopping) for _ in range(CLIENTS)]
@@ -66,12 +70,14 @@ def play(members, sink, seed):
     wait_for('all alerts', lambda: {d.event['id'] for d in sink.all()} >= expected, 30)
     wait_settled(members)
     for member, task in itertools.product(members, TASKS):
-        wait_for(f'{task} counts {written} on {member.hostname}', lambda m=member, t=task: count(m, t) == written)
+        wait_for(f'{task} counts {written} on {member.hostname}', lambda m=member, t=task: check_count(m, t, written))
     return written
 
 
 def main():
     with Cluster(pathlib.Path(sys.argv[1])) as cluster, contextlib.closing(Sink()) as sink:
+        for member in cluster.members:
+            member.set_task_redundancy(REDUNDANCY)
         print(f'each of {play(cluster.start().join().members, sink, sys.argv[2])} writes counts once')
 
 

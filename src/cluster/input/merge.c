@@ -159,6 +159,7 @@ void order_end_merge(struct kap_order *o)
 {
     kap_known_free(KAP_STEAL(o->merge.theirs));
     o->merge.is_due = false;
+    o->merged_ns = o->applied_ns;
     o->merged = o->merge.epoch;
     kap_handover_caught_up(o->handover);
 }

@@ -278,6 +278,11 @@ static int64_t first_position(void *order)
     return ((const struct kap_order *)order)->first_ns;
 }
 
+static int64_t merged_position(void *order)
+{
+    return ((const struct kap_order *)order)->merged_ns;
+}
+
 static int64_t loaded_responses(void *order)
 {
     return ((const struct kap_order *)order)->loaded_from_ns;
@@ -294,6 +299,7 @@ struct kap_handover_feed kap_order_feed(struct kap_order *o)
                                        is_in_step,
                                        position,
                                        first_position,
+                                       merged_position,
                                        loaded_responses,
                                        order_give_input,
                                        order_await_looped,

@@ -124,6 +124,7 @@ struct kap_order {
     _Atomic int64_t paused_at_ns;   /* the position at which it has last begun to wait for an older release */
     _Atomic int64_t first_ns;       /* see kap_handover_feed.first_position */
     _Atomic int64_t joined_ns;      /* the position of the first entry after this member has last joined a view */
+    _Atomic int64_t merged_ns;      /* see kap_handover_feed.merged_position */
     _Atomic int64_t loaded_from_ns; /* see kap_handover_feed.loaded_responses */
     _Atomic uint64_t sent, received, repeated, refused, joins, gaps, fetched;
     struct order_selection selection;

@@ -533,6 +533,7 @@ struct kap_handover *kap_handover_new(const struct kap_handover_options *options
     pthread_condattr_destroy(&attr);
     kap_holdings_init(&h->held, options->engine);
     handover_give_serve(h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__KEEP, handover_keep_copy, h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__LEAVING, peer_leaves, h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__HAND_OVER, hand_over_all, h);
     return h;

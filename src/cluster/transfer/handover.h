@@ -20,6 +20,7 @@ struct kap_engine;
 struct kap_handover;
 struct kap_input_log;
 struct kap_recovery;
+struct kap_saved_task;
 
 /* The input of the cluster (cluster/input/order.h). Any thread. */
 struct kap_handover_feed {
@@ -28,6 +29,8 @@ struct kap_handover_feed {
     bool (*in_step)(void *ctx, struct kap_str with);
     int64_t (*position)(void *ctx);       /* of the latest entry that the engine was given */
     int64_t (*first_position)(void *ctx); /* of the first entry that this process has got from a leader; 0: none */
+    /* Where this member last came into step. Other members may have logged the points before it at other positions. */
+    int64_t (*merged_position)(void *ctx);
     /* The responses to all requests for points from this position on were loaded from the input log; 0: none were. */
     int64_t (*loaded_responses)(void *ctx);
     /* Appends the answer to kap_handover_take_input() of another member. */
@@ -86,8 +89,8 @@ void kap_handover_free(struct kap_handover *h); /* NULL is fine */
 /* For kap_tasks_options. */
 bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_ns, int64_t since_ns);
 bool kap_handover_gives(struct kap_handover *h, struct kap_str id);
-void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
-                        int64_t position_ns);
+void kap_handover_saved(struct kap_handover *h, const struct kap_saved_task *task);
+int64_t kap_handover_position(const struct kap_handover *h);
 
 /* Asks a member for input. That one first waits for a moment until it has reached `position_ns`. Any thread but the loop's. */
 enum kap_status kap_handover_take_input(struct kap_handover *h, const char *member, int64_t position_ns,

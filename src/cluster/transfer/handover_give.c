@@ -1,11 +1,10 @@
-/* The sending side: answers which tasks are here, lists them, sends states, and sends and stores checkpoints. */
+/* The sending side: answers which tasks are here, and sends their states. */
 #include "cluster/transfer/handover_impl.h"
 
 #include "base/mem.h"
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
-#define KEEP_TRANSFER_NS (30 * KAP_S)
 enum { TRANSFERS_MAX = 64, READ_KEYS_MAX = 1 << 17 };
 
 void handover_transfer_free(struct transfer *t)
@@ -80,7 +79,7 @@ static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerC
 
 /* --- TAKE --- */
 
-static struct transfer *find_transfer(struct transfer *list, struct kap_str peer, uint64_t number)
+struct transfer *handover_transfer_find(struct transfer *list, struct kap_str peer, uint64_t number)
 {
     struct transfer *t = list;
     while (t && !(t->number == number && kap_str_is(peer, t->peer)))
@@ -88,14 +87,14 @@ static struct transfer *find_transfer(struct transfer *list, struct kap_str peer
     return t;
 }
 
-static void unlink_transfer(struct transfer **at, const struct transfer *t)
+void handover_transfer_unlink(struct transfer **at, const struct transfer *t)
 {
     while (*at != t)
         at = &(*at)->next;
     *at = t->next;
 }
 
-static struct transfer *transfer_new(struct transfer **list, uint64_t number, struct kap_str peer, struct kap_str id)
+struct transfer *handover_transfer_new(struct transfer **list, uint64_t number, struct kap_str peer, struct kap_str id)
 {
     size_t n = 0;
     for (const struct transfer *t = *list; t; t = t->next)
@@ -119,10 +118,10 @@ static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to,
     if (bytes->failed)
         return kap_fail(err, KAP_ELIMIT, "the state of task %.*s is too large to be handed over", KAP_STR_ARG(id));
     kap_lock(&h->lock);
-    struct transfer *t = transfer_new(&h->outgoing, ++h->last_transfer, to, id);
+    struct transfer *t = handover_transfer_new(&h->outgoing, ++h->last_transfer, to, id);
     if (t) {
         t->head = head;
-        t->until_ns = handover_now(h) + KEEP_TRANSFER_NS;
+        t->until_ns = handover_now(h) + HANDOVER_TRANSFER_NS;
         kap_buf_done(&t->bytes);
         t->bytes = *bytes;
         *bytes = (struct kap_buf){ 0 };
@@ -146,7 +145,8 @@ static enum kap_status copy_state(struct kap_handover *h, struct kap_str to, str
                                   struct transfer_head *head, struct kap_error *err)
 {
     kap_lock(&h->lock);
-    struct transfer *t = find_transfer(h->copying, to, 0) ? NULL : transfer_new(&h->copying, 0, to, id);
+    struct transfer *t = handover_transfer_find(h->copying, to, 0) ? NULL
+                                                                   : handover_transfer_new(&h->copying, 0, to, id);
     kap_unlock(&h->lock);
     if (!t) {
         (void)handover_pass(h, KAP_S); /* The caller logs each failure, and asks again at once. */
@@ -154,7 +154,7 @@ static enum kap_status copy_state(struct kap_handover *h, struct kap_str to, str
     }
     const enum kap_status st = kap_engine_take(h->opts.engine, id, state, &head->at, &head->queried_ns, err);
     kap_lock(&h->lock);
-    unlink_transfer(&h->copying, t);
+    handover_transfer_unlink(&h->copying, t);
     kap_unlock(&h->lock);
     handover_transfer_free(t);
     return st;
@@ -213,7 +213,7 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
     Kap__Rpc__TaskPiece *piece = KAP_ARENA_NEW(arena, Kap__Rpc__TaskPiece);
     *piece = (Kap__Rpc__TaskPiece)KAP__RPC__TASK_PIECE__INIT;
     kap_lock(&h->lock);
-    struct transfer *t = find_transfer(h->outgoing, from, number);
+    struct transfer *t = handover_transfer_find(h->outgoing, from, number);
     if (!t || asked->offset > t->bytes.n) {
         kap_unlock(&h->lock);
         return kap_fail(err, KAP_ENOTFOUND, "nothing is handed over under this number");
@@ -227,9 +227,9 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
     piece->position_ns = t->head.at.position_ns;
     piece->clock_ns = t->head.at.clock_ns;
     piece->data = kap_pb(kap_arena_str(arena, kap_strn(t->bytes.p ? t->bytes.p + asked->offset : "", n)));
-    t->until_ns = handover_now(h) + KEEP_TRANSFER_NS;
+    t->until_ns = handover_now(h) + HANDOVER_TRANSFER_NS;
     if (asked->offset + n == t->bytes.n) {
-        unlink_transfer(&h->outgoing, t);
+        handover_transfer_unlink(&h->outgoing, t);
         handover_transfer_free(t);
         h->stats.given += !points;
     }
@@ -238,105 +238,9 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
     return KAP_OK;
 }
 
-/* --- checkpoints for the next in rank --- */
-
-static bool send_piece(struct kap_handover *h, const char *to, Kap__Rpc__TaskPiece *piece)
-{
-    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
-    Kap__Rpc__PeerAnswer *answer;
-    struct kap_error err;
-    call.kind = KAP__RPC__PEER_CALL__KIND__KEEP;
-    call.piece = piece;
-    if (kap_peers_call(h->opts.peers, to, &call, HANDOVER_CALL_NS, &answer, &err) != KAP_OK)
-        return false;
-    kap__rpc__peer_answer__free_unpacked(answer, NULL);
-    return true;
-}
-
-static void send_copy(struct kap_handover *h, const char *to, Kap__Rpc__TaskAsk *task, struct kap_str state,
-                      int64_t position_ns)
-{
-    Kap__Rpc__TaskPiece piece = KAP__RPC__TASK_PIECE__INIT;
-    piece.task = task;
-    piece.size = state.n;
-    piece.position_ns = position_ns;
-    kap_lock(&h->lock);
-    piece.transfer = ++h->last_transfer;
-    kap_unlock(&h->lock);
-    do {
-        const size_t n = KAP_MIN(state.n - piece.offset, (size_t)HANDOVER_PIECE_BYTES);
-        piece.data = kap_pb(kap_strn(state.p + piece.offset, n));
-        if (!send_piece(h, to, &piece))
-            return; /* the next one comes soon */
-        piece.offset += n;
-    } while (piece.offset < state.n);
-    kap_lock(&h->lock);
-    h->stats.copies_sent++;
-    kap_unlock(&h->lock);
-}
-
-void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
-                        int64_t position_ns)
-{
-    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
-    const char *first = kap_placement_first(&p, id);
-    if (!first || state.n > HANDOVER_STATE_BYTES || !kap_cluster_is_self(h->opts.cluster, kap_str(first)))
-        return;
-    Kap__Rpc__TaskAsk task = KAP__RPC__TASK_ASK__INIT;
-    uint32_t keepers[KAP_MEMBERS_MAX];
-    task.id = kap_pb(id);
-    task.run_ns = run_ns;
-    task.graph = graph;
-    for (size_t i = 0, n = kap_placement_keepers(&p, id, keepers); i < n; i++)
-        send_copy(h, p.members[keepers[i]], &task, state, position_ns);
-}
-
-/* Adds a piece; the whole, off the list, once it is complete. NULL with KAP_OK: more is to come. */
-static enum kap_status add_piece(struct kap_handover *h, struct kap_str from, const Kap__Rpc__TaskPiece *piece,
-                                 struct transfer **ret, struct kap_error *err)
-{
-    *ret = NULL;
-    struct transfer *t = find_transfer(h->incoming, from, piece->transfer);
-    if (!t && piece->offset == 0)
-        t = transfer_new(&h->incoming, piece->transfer, from, kap_pb_str(piece->task->id));
-    if (!t || piece->offset != t->bytes.n || piece->size > HANDOVER_STATE_BYTES ||
-        piece->offset + piece->data.len > piece->size)
-        return kap_fail(err, KAP_EINVAL, "a piece of a checkpoint does not follow the one before");
-    kap_buf_add(&t->bytes, kap_pb_str(piece->data));
-    t->until_ns = handover_now(h) + KEEP_TRANSFER_NS;
-    if (t->bytes.n < piece->size)
-        return KAP_OK;
-    unlink_transfer(&h->incoming, t);
-    *ret = t;
-    return KAP_OK;
-}
-
-static enum kap_status keep(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
-                            Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
-{
-    struct kap_handover *h = ctx;
-    const Kap__Rpc__TaskPiece *piece = call->piece;
-    if (!h->tasks || !piece || !piece->task || piece->task->id.len == 0)
-        return kap_fail(err, KAP_EINVAL, "no task was named");
-    struct transfer *whole;
-    kap_lock(&h->lock);
-    enum kap_status st = add_piece(h, from, piece, &whole, err);
-    kap_unlock(&h->lock);
-    if (!whole)
-        return st;
-    st = kap_tasks_keep_copy(h->tasks, kap_str(whole->id), piece->task->run_ns, piece->task->graph,
-                             kap_buf_str(&whole->bytes), piece->position_ns, err);
-    handover_transfer_free(whole);
-    kap_lock(&h->lock);
-    h->stats.copies_kept += st == KAP_OK;
-    kap_unlock(&h->lock);
-    return st;
-}
-
 void handover_give_serve(struct kap_handover *h)
 {
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__WHO, who, h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__TAKE, take, h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__INPUT, take, h);
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__KEEP, keep, h);
 }

@@ -1,4 +1,5 @@
-/* What the files of the hand-over share: handover.c drives, handover_take.c takes, handover_give.c gives. */
+/* What the files of the hand-over share: handover.c drives, handover_take.c takes, handover_give.c gives, and
+ * handover_copies.c copies checkpoints. */
 #ifndef KAP_CLUSTER_TRANSFER_HANDOVER_IMPL_H
 #define KAP_CLUSTER_TRANSFER_HANDOVER_IMPL_H
 
@@ -14,6 +15,7 @@
 #define HANDOVER_CALL_NS (5 * KAP_S)
 #define HANDOVER_WHO_NS KAP_FRESH_NS      /* Tasks wait meanwhile. */
 #define HANDOVER_STATE_BYTES (256u << 20) /* of one task */
+#define HANDOVER_TRANSFER_NS (30 * KAP_S) /* for the next piece */
 #define HANDOVER_PIECE_BYTES (1u << 20)
 
 struct seeker { /* the thread's own once it is off the list of new ones */
@@ -179,5 +181,15 @@ void handover_give_serve(struct kap_handover *h);
 /* Drops transfers that were not continued; all of them when `all`. */
 void handover_give_expire(struct kap_handover *h, bool all);
 void handover_transfer_free(struct transfer *t);
+/* The next three need the lock. A new transfer is on the list; NULL: the list is full. */
+struct transfer *handover_transfer_new(struct transfer **list, uint64_t number, struct kap_str peer, struct kap_str id);
+struct transfer *handover_transfer_find(struct transfer *list, struct kap_str peer, uint64_t number);
+void handover_transfer_unlink(struct transfer **at, const struct transfer *t);
+
+/* handover_copies.c */
+enum kap_status handover_keep_copy(void *handover, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                   struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err);
+/* Adjusts the position of a copy to the input log of a member that came into step at `merged_ns`. False: no position fits. */
+bool handover_place_copy(struct kap_saved_task *copy, int64_t merged_ns);
 
 #endif

@@ -247,7 +247,8 @@ static void begin_alone(struct kap_handover *h, struct seeker *s)
     from.held.overlaps = s->run_ns != s->state_since_ns;
     if (s->moved) {
         from.held.recovery = s->moved;
-        from.held.after_ns = s->held_ns;
+        /* The copy of a checkpoint is ahead of the held input if this member lags behind its view. */
+        from.held.after_ns = KAP_MAX(s->held_ns, kap_tasks_saved_position(h->tasks, kap_str(s->id)));
     }
     if (from.held.recovery && !s->is_fetched)
         from.held.complete_after_ns = kap_input_log_stats(h->opts.log).complete_after_ns;

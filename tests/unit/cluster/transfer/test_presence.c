@@ -1,6 +1,7 @@
 /* The response to a member that asks who has the state of a task. The asking member starts the task alone if nobody has it. */
 #include "cluster/transfer/handover_impl.h"
 
+#include "base/mem.h"
 #include "seeded.h"
 
 enum { OLD_RUN = 1, NEW_RUN = 2, OLD_GRAPH = 10, NEW_GRAPH = 20 };
@@ -55,6 +56,17 @@ TEST(two_members_that_seek_never_both_give_way)
     }
 }
 
+TEST(a_copy_of_a_checkpoint_fits_an_input_log_only_after_its_merge)
+{
+    static const struct {
+        int64_t position, input, placed; /* placed: 0 if it is refused */
+    } rows[] = { { 90, 99, 0 }, { 90, 100, 100 }, { 90, 120, 100 }, { 110, 120, 110 }, { 90, 0, 90 } };
+    for (size_t i = 0; i < KAP_COUNT(rows); i++) {
+        struct kap_saved_task copy = { .position_ns = rows[i].position, .input_ns = rows[i].input };
+        assert_int_equal(handover_place_copy(&copy, 100) ? copy.position_ns : 0, rows[i].placed);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -63,6 +75,7 @@ int main(void)
         cmocka_unit_test(nobody_waits_for_a_member_without_the_task),
         cmocka_unit_test(a_member_waits_for_a_standby_that_has_not_noticed_the_failure_yet),
         cmocka_unit_test(two_members_that_seek_never_both_give_way),
+        cmocka_unit_test(a_copy_of_a_checkpoint_fits_an_input_log_only_after_its_merge),
     };
     return RUN_TESTS(tests);
 }
