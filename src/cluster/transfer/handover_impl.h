@@ -43,8 +43,8 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     kap_uuid donor;                /* "": none yet */
     bool has_next_donor;           /* a member that is in step is starting it */
     bool is_needless;              /* it is not placed here, and another member has a state that is as good */
-    bool yields;                   /* another member runs it, is starting it, or is about to seek it */
-    int64_t yields_since_ns;       /* Time in which this member was not in step, and asked nobody, does not count. */
+    bool yields;                   /* another member runs it, starts it, is about to seek it, or is silent */
+    int64_t yields_since_ns;       /* since when it yields, in step and without a donor; 0: it does not */
     bool awaits_fill;              /* another member reads its past, or does so first */
     int64_t awaited_ns;            /* when that was so for the last time; 0: never */
     struct kap_buf state;          /* taken from the donor */
