@@ -648,9 +648,9 @@ void kap_dispatch_send_all(struct kap_dispatch *d, const struct kap_dispatch_del
     for (size_t i = 0; i < n; i++) {
         struct lane *l = touch_lane(d, &touched, v[i].ev->topic, v[i].handler);
         struct queue *q = queue_of(d, l, v[i].ev->id);
-        /* The event was cancelled during an attempt and is queued again before that has ended. That attempt is
-         * enough. */
-        if (q->running && is_same(q->first->ev, v[i].ev))
+        /* The event is queued again while its earlier delivery makes an attempt, or waits for the next one. That delivery
+         * is enough. */
+        if (q->first && is_same(q->first->ev, v[i].ev))
             q->dropped = false;
         else
             queue_add(d, q, &v[i], came_ns);

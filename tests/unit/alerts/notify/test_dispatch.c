@@ -523,6 +523,29 @@ static void cancelled_deliveries_are_not_made(void **state)
     sink_close(s);
 }
 
+/* A member that leads again queues its deliveries anew, and may not have read yet that an attempt has failed. */
+static void a_delivery_that_is_queued_again_between_attempts_is_made_once(void **state)
+{
+    struct rig r;
+    rig_open(&r, 100 * KAP_MS);
+    struct http_sink *s = sink_open(0);
+    s->status = 503;
+    define(&r, "h", "http", s->port, 0);
+    struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL);
+    ev->sequence = 1;
+    kap_dispatch_send(r.d, ev, KAP_STR("h"), 0);
+    assert_true(wait_for(&r.retried, 1));
+    kap_dispatch_send(r.d, ev, KAP_STR("h"), 0);
+    send_one(&r, "h", "x", 2);
+    s->status = 200;
+    assert_true(wait_for(&r.sent, 2));
+    assert_string_equal(s->bodies[0], "x 1");
+    assert_string_equal(s->bodies[1], "x 2");
+    kap_event_unref(ev);
+    rig_close(&r);
+    sink_close(s);
+}
+
 /* An event that follows from the end of an attempt is queued late, but is sent first. */
 static void order_across_event_ids(void **state)
 {
@@ -718,6 +741,7 @@ int main(void)
         cmocka_unit_test(old_events_are_given_up),
         cmocka_unit_test(rate_limit),
         cmocka_unit_test(cancelled_deliveries_are_not_made),
+        cmocka_unit_test(a_delivery_that_is_queued_again_between_attempts_is_made_once),
         cmocka_unit_test(order_across_event_ids),
         cmocka_unit_test(waiting_events_are_combined),
         cmocka_unit_test(events_are_sent_in_order),
