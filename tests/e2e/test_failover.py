@@ -8,11 +8,13 @@ import contextlib
 import pathlib
 import signal
 import sys
+import threading
 import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Failed, Feeder, Sink, identity, kill_together, wait_for, wait_one_view, wait_settled  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 NO_CHECKPOINT = 'task continues without a checkpoint'
@@ -129,6 +131,21 @@ class Failover(unittest.TestCase):
         wait_for('it is alone, and has ended its tasks', lambda: len(removed.statuses()) == 1 and not removed.running())
         wait_settled([removed])
         self.assertEqual(collections.Counter(d.event['level'] for d in sink.all()), dict.fromkeys(('CRITICAL', 'OK'), len(self.tasks)))
+
+    def test_a_member_keeps_the_lead_while_the_former_leader_exits(self):
+        """A request that hangs keeps the leader from handing over, and it reports its view until its process ends."""
+        arrived, released = threading.Event(), threading.Event()
+        endpoint = Endpoint(lambda request: arrived.set() or released.wait() and 200)
+        self.addCleanup(endpoint.close)
+        self.addCleanup(released.set)
+        members = self.start(2, lambda task: f"stream|from()|alert().crit(lambda: TRUE).post('{endpoint.url}')", 2, tasks=1)
+        follower, leader = sorted(members, key=lambda m: m.stats('kapacitor_alerts')['leads'])
+        leader.write('m v=1')
+        wait_for('the request', arrived.is_set)
+        before = len(follower.log.read_text())
+        self.assertEqual(leader.stop(), 0)
+        wait_one_view([follower])
+        self.assertNotIn('this member joins the alert delivery again', follower.log.read_text()[before:])
 
     def test_a_stop_takes_no_round_trip_for_each_task(self):
         leaving, staying = self.start(2, lambda task: SUM, 2, tasks=100)

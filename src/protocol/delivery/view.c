@@ -513,11 +513,19 @@ static bool leader_is_incomplete(struct kap_delivery *d)
     return leader ? leader->contact.status.incomplete : d->log.incomplete;
 }
 
+/* A leader whose deliveries hang leaves without handing over, and reports its view until its process ends. A member that joined
+ * it would stop its own deliveries for that time. */
+static bool is_exiting(const struct peer *p)
+{
+    return p->contact.status.leaves && p->failure.is_gone;
+}
+
 static bool has_better(struct kap_delivery *d)
 {
     const struct peer *p = has_rule(d, KAP_DELIVERY_ONE_VIEW) ? best_leader(d) : NULL;
-    if (!p || !is_stronger(strength_of(p), (struct strength){ leader_is_incomplete(d), view_size(d), d->input.fed,
-                                                              d->view.number, d->view.leader })) {
+    if (!p || is_exiting(p) ||
+        !is_stronger(strength_of(p), (struct strength){ leader_is_incomplete(d), view_size(d), d->input.fed,
+                                                        d->view.number, d->view.leader })) {
         d->view.better_at = 0;
         return false;
     }
