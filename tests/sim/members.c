@@ -459,7 +459,7 @@ void node_raise(struct node *n, int event, int32_t previous, int64_t after_ns)
     ev.replica = n->replica;
     ev.batch_ns = n->m->events[event].batch_ns;
     ev.raised_ns = n->m->events[event].raised_ns;
-    ev.is_of_entry = ev.raised_ns != 0;
+    ev.is_of_entry = n->m->events[event].is_of_entry;
     ev.after_ns = ev.tells_changes ? after_ns : 0;
     if (kap_delivery_submit(n->core, &ev, &err) != KAP_OK)
         sim_trace(n->m->sim, "member %d refuses: %s", n->number, err.msg);

@@ -22,6 +22,7 @@ struct event {
     int point, source, number;
     int64_t time_ns, batch_ns, duration_ns, first_at;
     int64_t raised_ns; /* the position of its point's entry, at the latest replica that has raised it */
+    bool is_of_entry;  /* there too: see struct kap_delivery_event */
     int32_t level;
     bool tells_changes;
     bool is_false;    /* only a replica has raised it */

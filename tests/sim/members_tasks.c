@@ -107,6 +107,7 @@ static void collect(void *tasks, struct kap_event *ev)
     if (!t->node)
         return;
     m->events[*index].raised_ns = (int64_t)ev->sequence;
+    m->events[*index].is_of_entry = ev->is_of_entry;
     node_raise(t->node, *index, (int32_t)ev->previous, ev->after_ns);
 }
 
@@ -171,7 +172,7 @@ void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recove
     t->point = point;
     t->position_ns = position_ns;
     kap_shard_set_recovery(kap_rig_shard(t->rig), phase, false);
-    kap_pin_entry(0, is_brought);
+    kap_pin_entry(position_ns, is_brought);
     for (size_t i = 0; i < KAP_COUNT(measurements); i++) {
         char line[64];
         snprintf(line, sizeof line, "%s,host=%d v=%d %" PRId64, measurements[i], p->source,

@@ -110,6 +110,12 @@ static void a_window_that_is_brought_does_not_follow_its_own_event(void **state)
     assert_true(run(27200604, false));
 }
 
+/* The losing side of a partition has sent the events of a point that the winner gets only with the merge. */
+static void a_brought_point_does_not_repeat_its_event(void **state)
+{
+    assert_true(run(29542499, false));
+}
+
 /* Two members have a connection again just before the follower would lead alone, and between two heartbeats. */
 static void members_hear_each_other_soon_after_a_cut(void **state)
 {
@@ -149,6 +155,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(a_member_that_was_apart_repeats_no_alert_of_its_backlog),
                                         cmocka_unit_test(a_window_that_is_brought_does_not_follow_its_own_event),
+                                        cmocka_unit_test(a_brought_point_does_not_repeat_its_event),
                                         cmocka_unit_test(members_hear_each_other_soon_after_a_cut),
                                         cmocka_unit_test(random_runs) };
     if (argc > 1)

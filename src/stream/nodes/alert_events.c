@@ -64,7 +64,8 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
     ev->category = kap_sym_str(s->compiled->category);
     ev->rule = s->compiled->rule;
     ev->replica = s->compiled->replica;
-    ev->is_of_entry = kap_pinned_time() != 0;
+    /* A brought point has had an earlier entry on the other side of a partition, so this one does not show that its event is new. */
+    ev->is_of_entry = kap_pinned_time() != 0 && !kap_points_are_brought();
     ev->batch_ns = p ? 0 : s->batch.begin.time_ns;
     ev->after_ns = ev->tells_changes ? v->after_ns : 0; /* else the previous event may have another source */
     ev->recoverable = !s->cfg->no_recoveries;
