@@ -88,6 +88,18 @@ static struct kap_engine *make(void)
     return e;
 }
 
+static void ignore_tick(void *ctx)
+{
+}
+
+/* Only entries advance the position of a member's engine. That of a single server follows the clock. */
+static struct kap_engine *make_member(void)
+{
+    struct kap_engine *e = make();
+    kap_engine_begin_order(e, ignore_tick, NULL);
+    return e;
+}
+
 static void start(struct kap_engine *e, const char *id, struct kap_str state, struct kap_held held)
 {
     struct kap_error err;
@@ -137,7 +149,7 @@ TEST(test_a_task_goes_on_elsewhere)
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_entry_time at;
-    struct kap_engine *from = make(), *to = make();
+    struct kap_engine *from = make_member(), *to = make_member();
     start(from, "t", KAP_STR(""), (struct kap_held){ 0 });
     struct kap_hold *hold = kap_engine_hold(to, db_rp, 1, 100000);
     apply(from, 10, "rp", "cpu,host=a v=1 1\n");
