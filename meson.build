@@ -60,7 +60,7 @@ endif
 
 # Every folder adds its own files to `sources`; together they are one library.
 sources = []
-foreach group : ['base', 'storage', 'lang', 'net', 'protocol', 'alerts', 'config', 'stream', 'inputs', 'tasks', 'api',
+foreach group : ['base', 'storage', 'lang', 'net', 'protocol', 'alerts', 'config', 'oncall', 'stream', 'inputs', 'tasks', 'api',
                  'cluster', 'server', 'client']
     subdir('src' / group)
 endforeach

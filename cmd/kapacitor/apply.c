@@ -1,7 +1,7 @@
 /* apply, export: a directory of definitions and a server, brought to say the same. */
 #include "apply.h"
-#include "alerts/oncall/read.h"
-#include "alerts/oncall/schedule.h"
+#include "oncall/read.h"
+#include "oncall/schedule.h"
 #include "base/files.h"
 #include "base/mem.h"
 #include "commands.h"

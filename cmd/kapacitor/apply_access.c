@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "client/program.h"
-#include "alerts/oncall/read.h"
+#include "oncall/read.h"
 
 #include <dirent.h>
 

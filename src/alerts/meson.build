@@ -1,6 +1,5 @@
 subdir('handlers')
 subdir('incidents')
 subdir('notify')
-subdir('oncall')
 subdir('silences')
 subdir('state')

@@ -35,7 +35,7 @@
 #include "server/import/takeover.h"
 #include "stream/engine/trimmer.h"
 #include "server/udf.h"
-#include "alerts/oncall/oncall.h"
+#include "oncall/oncall.h"
 #include "config/definitions/handlers.h"
 #include "config/definitions/silences.h"
 #include "config/definitions/users.h"

@@ -1,5 +1,5 @@
 /* Calendars: any bytes give one error, or entries within the range and shifts in order. */
-#include "alerts/oncall/roster.h"
+#include "oncall/roster.h"
 #include "base/duration.h"
 
 #include <stdlib.h>

@@ -21,13 +21,6 @@ unit_tests = {
         'sent',
         'spec',
     ],
-    'alerts/oncall': [
-        'calendar',
-        'feed',
-        'recurrence',
-        'roster',
-        'schedule',
-    ],
     'alerts/silences': [
         'silence',
         'time_window',
@@ -188,6 +181,13 @@ unit_tests = {
     ],
     'net/rpc': [
         'net',
+    ],
+    'oncall': [
+        'calendar',
+        'feed',
+        'recurrence',
+        'roster',
+        'schedule',
     ],
     'protocol/catalog': [
         'catalog',

@@ -5,7 +5,7 @@
 #include "api/console/alert_incident.h"
 #include "api/v1/resource.h"
 
-#include "alerts/oncall/oncall.h"
+#include "oncall/oncall.h"
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/json_member.h"

@@ -1,8 +1,8 @@
 /* /oncall: who is on call; people, schedules and overrides. */
-#include "alerts/oncall/oncall.h"
+#include "oncall/oncall.h"
 
-#include "alerts/oncall/read.h"
-#include "alerts/oncall/source.h"
+#include "oncall/read.h"
+#include "oncall/source.h"
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
 #include "base/duration.h"

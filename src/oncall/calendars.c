@@ -1,0 +1,391 @@
+/* The thread that reads the calendars of schedules. Its requests run side by side, and a stop ends them. */
+#include "oncall/impl.h"
+
+#include "oncall/copies.h"
+#include "base/blocked.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "config/http_client.h"
+
+#define READ_EVERY_NS (10 * KAP_MINUTE)
+#define BEFORE_NS (7 * 24 * KAP_HOUR)
+#define AHEAD_NS (92 * 24 * KAP_HOUR)
+enum { TIMEOUT_MS = 30000, REQUESTS = 64, IDLE_MS = 60000 };
+
+struct source { /* the calendar of one schedule, as the thread knows it */
+    struct kap_arena *arena;
+    struct kap_str schedule, address, zone;
+    uint64_t addressed, defined; /* as in struct plan */
+    bool wants_copy;
+    int64_t due_ns; /* monotonic clock */
+    struct kap_input_request request;
+    struct kap_buf body;
+    char why[CURL_ERROR_SIZE];
+};
+
+struct calendars {
+    struct kap_oncall *o;
+    pthread_t thread;
+    CURLM *multi;
+    atomic_bool ends, has_changes;
+    struct kap_map *sources; /* by schedule; only the thread uses them once it runs */
+    size_t requests;
+};
+
+/* --- results --- */
+
+static enum kap_status parse(struct kap_str zone, struct kap_str text, int64_t from_ns, int64_t to_ns,
+                             struct kap_calendar **ret, struct kap_error *err)
+{
+    struct kap_tz *tz;
+    KAP_TRY(kap_tz_new(zone, &tz, err));
+    const enum kap_status st = kap_calendar_read(text, tz, from_ns, to_ns, ret, err);
+    kap_tz_free(tz);
+    return st;
+}
+
+static enum kap_status parse_for_now(const struct calendars *c, const struct source *s, struct kap_str text,
+                                     struct kap_calendar **ret, struct kap_error *err)
+{
+    const int64_t now_ns = kap_clock_wall(c->o->opts.clock);
+    return parse(s->zone, text, now_ns - BEFORE_NS, now_ns + AHEAD_NS, ret, err);
+}
+
+/* NULL: the schedule was deleted or got another address meanwhile. With the lock held. */
+static struct plan *plan_of(const struct calendars *c, const struct source *s)
+{
+    struct plan *p = kap_map_get(c->o->schedules, s->schedule);
+    return p && p->addressed == s->addressed ? p : NULL;
+}
+
+static void take_calendar(const struct calendars *c, const struct source *s, struct kap_calendar *calendar)
+{
+    struct kap_calendar *unused = calendar;
+    kap_lock(&c->o->lock);
+    struct plan *p = plan_of(c, s);
+    if (p) {
+        unused = p->calendar;
+        p->calendar = calendar;
+        c->o->revision++;
+        kap_roster_free(KAP_STEAL(p->roster));
+    }
+    kap_unlock(&c->o->lock);
+    kap_calendar_free(unused);
+}
+
+/* `problem` NULL: the calendar was read. */
+static void take_problem(const struct calendars *c, const struct source *s, const char *problem)
+{
+    kap_lock(&c->o->lock);
+    struct plan *p = plan_of(c, s);
+    const bool is_new = p && problem && !p->problem, has_copy = p && p->calendar;
+    if (p) {
+        kap_free(p->problem);
+        p->problem = problem ? kap_strdup(problem) : NULL;
+    }
+    kap_unlock(&c->o->lock);
+    if (is_new)
+        kap_log(KAP_LOG_ERROR, "oncall",
+                has_copy ? "cannot read a calendar: its last copy is used" : "cannot read a calendar: it has no copy",
+                kap_kv_n("schedule", s->schedule), kap_kv_s("err", problem));
+}
+
+static void use_copy(const struct calendars *c, struct source *s)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_calendar *calendar;
+    s->wants_copy = false;
+    if (kap_calendar_copy_read(c->o->opts.data_dir, s->schedule, s->address, &text) &&
+        parse_for_now(c, s, kap_buf_str(&text), &calendar, NULL) == KAP_OK)
+        take_calendar(c, s, calendar);
+}
+
+/* The copy is read again, so that its entries reach as far ahead as those of a calendar that works. */
+static void use_failure(const struct calendars *c, struct source *s, const char *why)
+{
+    use_copy(c, s);
+    take_problem(c, s, why);
+}
+
+static void use_text(const struct calendars *c, struct source *s, struct kap_str text)
+{
+    struct kap_calendar *calendar;
+    struct kap_error err;
+    if (parse_for_now(c, s, text, &calendar, &err) != KAP_OK) {
+        use_failure(c, s, err.msg);
+        return;
+    }
+    if (kap_calendar_copy_write(c->o->opts.data_dir, s->schedule, s->address, text, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "oncall", "cannot store the copy of a calendar", kap_kv_n("schedule", s->schedule),
+                kap_kv_s("err", err.msg));
+    take_calendar(c, s, calendar);
+    take_problem(c, s, NULL);
+}
+
+/* --- requests --- */
+
+static size_t keep_body(char *p, size_t size, size_t n, void *ctx)
+{
+    struct kap_buf *body = ctx;
+    kap_buf_addn(body, p, size * n);
+    return body->failed ? 0 : size * n;
+}
+
+static void begin_request(struct calendars *c, struct source *s)
+{
+    KAP_AUTO_BUF struct kap_buf url = { 0 };
+    struct kap_input_tls tls;
+    kap_input_tls_init(&tls);
+    kap_calendar_source_url(s->address, &url);
+    if (!kap_input_request_begin(&s->request, url.p, &tls)) {
+        use_failure(c, s, "the HTTP client could not be set up");
+        return;
+    }
+    CURL *h = s->request.easy;
+    s->body = (struct kap_buf){ .max = KAP_CALENDAR_BYTES };
+    s->why[0] = '\0';
+    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MS);
+    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, s->why);
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep_body);
+    curl_easy_setopt(h, CURLOPT_WRITEDATA, &s->body);
+    curl_easy_setopt(h, CURLOPT_PRIVATE, s);
+    curl_easy_setopt(h, CURLOPT_FORBID_REUSE, 1L); /* the next request is minutes away */
+    curl_easy_setopt(h, CURLOPT_QUICK_EXIT, 1L);   /* its end does not wait for a name server that is silent */
+    curl_multi_add_handle(c->multi, h);
+    c->requests++;
+}
+
+static void end_request(struct calendars *c, struct source *s)
+{
+    if (!s->request.easy)
+        return;
+    curl_multi_remove_handle(c->multi, s->request.easy);
+    kap_input_request_end(&s->request);
+    kap_buf_done(&s->body);
+    c->requests--;
+}
+
+static enum kap_status check_response(const struct source *s, CURLcode code, struct kap_error *err)
+{
+    long status = 0;
+    curl_easy_getinfo(s->request.easy, CURLINFO_RESPONSE_CODE, &status);
+    if (s->body.failed)
+        return kap_fail(err, KAP_ELIMIT, "the calendar has more than %d MiB", KAP_CALENDAR_BYTES >> 20);
+    if (code != CURLE_OK)
+        return kap_fail(err, KAP_EIO, "%s", kap_blocked_problem(code, s->why));
+    return status == 200 ? KAP_OK : kap_fail(err, KAP_EIO, "the server of the calendar answered %ld", status);
+}
+
+static void take_responses(struct calendars *c)
+{
+    int left;
+    curl_multi_perform(c->multi, &left);
+    for (const CURLMsg *m; !atomic_load(&c->ends) && (m = curl_multi_info_read(c->multi, &left)) != NULL;) {
+        struct kap_error err;
+        void *private = NULL;
+        curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &private);
+        struct source *s = private;
+        if (check_response(s, m->data.result, &err) == KAP_OK)
+            use_text(c, s, kap_buf_str(&s->body));
+        else
+            use_failure(c, s, err.msg);
+        end_request(c, s);
+    }
+}
+
+static void read_file(const struct calendars *c, struct source *s)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_error err;
+    if (kap_calendar_file_read(s->address.p, &text, &err) == KAP_OK)
+        use_text(c, s, kap_buf_str(&text));
+    else
+        use_failure(c, s, err.msg);
+}
+
+/* Returns how many milliseconds may pass until the next call. */
+static int begin_due(struct calendars *c)
+{
+    const int64_t now_ns = kap_clock_mono(c->o->opts.clock);
+    int64_t wait_ms = IDLE_MS;
+    void *v;
+    for (size_t i = 0; !atomic_load(&c->ends) && kap_map_next(c->sources, &i, NULL, &v);) {
+        struct source *s = v;
+        if (s->due_ns > now_ns) {
+            wait_ms = KAP_MIN(wait_ms, (s->due_ns - now_ns) / KAP_MS + 1);
+        } else if (!oncall_is_url(s->address)) {
+            s->due_ns = now_ns + READ_EVERY_NS;
+            read_file(c, s);
+        } else if (!s->request.easy && c->requests < REQUESTS) {
+            s->due_ns = now_ns + READ_EVERY_NS;
+            begin_request(c, s);
+        }
+    }
+    return (int)wait_ms;
+}
+
+/* --- following the definitions --- */
+
+static void free_source(struct calendars *c, struct source *s)
+{
+    end_request(c, s);
+    kap_arena_free(s->arena);
+}
+
+/* With the lock held. */
+static struct source *new_source(const struct plan *p)
+{
+    struct kap_arena *arena = kap_arena_new_small();
+    struct source *s = KAP_ARENA_NEW(arena, struct source);
+    *s = (struct source){ .arena = arena,
+                          .schedule = kap_arena_str(arena, p->schedule->id),
+                          .address = kap_arena_str(arena, p->schedule->calendar),
+                          .zone = kap_arena_str(arena, p->schedule->zone),
+                          .addressed = p->addressed,
+                          .defined = p->defined,
+                          .wants_copy = true,
+                          .due_ns = INT64_MIN };
+    return s;
+}
+
+/* A schedule that was defined again gets a new source, which is due at once. The others are left alone. */
+static void follow_schedules(struct calendars *c)
+{
+    struct kap_map *before = c->sources;
+    void *v;
+    c->sources = kap_map_new();
+    kap_lock(&c->o->lock);
+    for (size_t i = 0; kap_map_next(c->o->schedules, &i, NULL, &v);) {
+        const struct plan *p = v;
+        const struct source *s = kap_map_get(before, p->schedule->id);
+        if (p->schedule->calendar.n)
+            kap_map_put(c->sources, p->schedule->id,
+                        s && s->defined == p->defined ? kap_map_del(before, p->schedule->id) : new_source(p));
+    }
+    kap_unlock(&c->o->lock);
+    for (size_t i = 0; kap_map_next(before, &i, NULL, &v);) {
+        struct source *old = v;
+        const struct source *s = kap_map_get(c->sources, old->schedule);
+        if (!s || s->addressed != old->addressed)
+            kap_calendar_copy_remove(c->o->opts.data_dir, old->schedule);
+        free_source(c, old);
+    }
+    kap_map_free(before);
+}
+
+static void use_wanted_copies(const struct calendars *c)
+{
+    void *s;
+    for (size_t i = 0; !atomic_load(&c->ends) && kap_map_next(c->sources, &i, NULL, &s);)
+        if (((struct source *)s)->wants_copy)
+            use_copy(c, s);
+}
+
+static void *run(void *arg)
+{
+    struct calendars *c = arg;
+    while (!atomic_load(&c->ends)) {
+        if (atomic_exchange(&c->has_changes, false)) {
+            follow_schedules(c);
+            use_wanted_copies(c);
+        }
+        take_responses(c);
+        curl_multi_poll(c->multi, NULL, 0, begin_due(c), NULL);
+    }
+    follow_schedules(c); /* removes the copy of a schedule that was deleted just before the stop */
+    return NULL;
+}
+
+/* --- other times --- */
+
+static enum kap_status read_copy_between(const char *data_dir, const struct source *s, int64_t from_ns, int64_t to_ns,
+                                         size_t left_out, struct kap_calendar **ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_calendar *calendar;
+    if (!kap_calendar_copy_read(data_dir, s->schedule, s->address, &text))
+        return kap_fail(err, KAP_EIO, "the calendar has no stored copy, so only the next 92 days are known");
+    KAP_TRY(parse(s->zone, kap_buf_str(&text), from_ns, to_ns, &calendar, err));
+    if (calendar->left_out > left_out) { /* the problems of the schedule do not name these */
+        kap_calendar_free(calendar);
+        return kap_fail(err, KAP_EINVAL, "the calendar has too many repetitions for this range of time");
+    }
+    *ret = calendar;
+    return KAP_OK;
+}
+
+enum kap_status oncall_calendar_between(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                                        struct kap_calendar **ret, struct kap_error *err)
+{
+    *ret = NULL;
+    kap_lock(&o->lock);
+    const struct plan *p = kap_map_get(o->schedules, schedule);
+    const struct kap_calendar *known = p ? p->calendar : NULL;
+    const bool is_beyond = known && from_ns < to_ns && (from_ns < known->from_ns || to_ns > known->to_ns);
+    const size_t left_out = known ? known->left_out : 0;
+    struct source *s = is_beyond ? new_source(p) : NULL;
+    kap_unlock(&o->lock);
+    if (!s)
+        return KAP_OK;
+    const enum kap_status st = read_copy_between(o->opts.data_dir, s, from_ns, to_ns, left_out, ret, err);
+    kap_arena_free(s->arena);
+    return st;
+}
+
+/* --- life --- */
+
+static struct kap_str address_of(void *ctx, struct kap_str schedule)
+{
+    const struct source *s = kap_map_get(((const struct calendars *)ctx)->sources, schedule);
+    return s ? s->address : KAP_STR("");
+}
+
+static void free_calendars(struct calendars *c)
+{
+    void *s;
+    for (size_t i = 0; kap_map_next(c->sources, &i, NULL, &s);)
+        free_source(c, s);
+    kap_map_free(c->sources);
+    curl_multi_cleanup(c->multi);
+    kap_free(c);
+}
+
+enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *err)
+{
+    struct calendars *c = KAP_NEW(struct calendars);
+    c->o = o;
+    c->sources = kap_map_new();
+    c->multi = curl_multi_init();
+    follow_schedules(c);
+    kap_calendar_copies_tidy(o->opts.data_dir, address_of, c);
+    use_wanted_copies(c);
+    if (!c->multi || kap_thread_start(&c->thread, "calendars", run, c) != 0) {
+        free_calendars(c);
+        return kap_fail(err, KAP_EINTERNAL, "cannot start the thread that reads calendars");
+    }
+    o->calendars = c;
+    return KAP_OK;
+}
+
+void oncall_calendars_wake(struct kap_oncall *o)
+{
+    if (!o->calendars)
+        return;
+    atomic_store(&o->calendars->has_changes, true);
+    curl_multi_wakeup(o->calendars->multi);
+}
+
+void oncall_calendars_stop(struct kap_oncall *o)
+{
+    kap_lock(&o->lock);
+    struct calendars *c = KAP_STEAL(o->calendars);
+    kap_unlock(&o->lock);
+    if (!c)
+        return;
+    atomic_store(&c->ends, true);
+    curl_multi_wakeup(c->multi);
+    kap_thread_join(c->thread);
+    free_calendars(c);
+}

@@ -1,0 +1,120 @@
+#include "oncall/copies.h"
+
+#include "oncall/calendar.h"
+#include "base/files.h"
+#include "base/mem.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MARK "X-KAPACITOR-SOURCE:"
+enum { MARK_LINE_BYTES = sizeof MARK - 1 + 16 + 2, CHUNK = 65536 };
+
+static enum kap_status read_open_file(int fd, size_t most, struct kap_buf *out, struct kap_error *err)
+{
+    struct stat about;
+    if (fstat(fd, &about) != 0 || !S_ISREG(about.st_mode))
+        return kap_fail(err, KAP_EIO, "it is not a regular file");
+    while (out->n <= most) {
+        const ssize_t n = read(fd, kap_buf_reserve(out, CHUNK), CHUNK);
+        if (n == 0)
+            return KAP_OK;
+        if (n < 0 && errno != EINTR)
+            return kap_fail(err, KAP_EIO, "%s", strerror(errno));
+        out->n += (size_t)KAP_MAX(n, 0);
+    }
+    return kap_fail(err, KAP_ELIMIT, "the calendar has more than %d MiB", KAP_CALENDAR_BYTES >> 20);
+}
+
+/* Without O_NONBLOCK, opening a named pipe would wait for a writer, and so would a stop of the server. */
+static enum kap_status read_file(const char *path, size_t most, struct kap_buf *out, struct kap_error *err)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0)
+        return kap_fail(err, KAP_EIO, "%s", strerror(errno));
+    const enum kap_status status = read_open_file(fd, most, out, err);
+    close(fd);
+    return status;
+}
+
+enum kap_status kap_calendar_file_read(const char *path, struct kap_buf *out, struct kap_error *err)
+{
+    return read_file(path, KAP_CALENDAR_BYTES, out, err);
+}
+
+static char *path_of(const char *data_dir, struct kap_str schedule)
+{
+    return kap_asprintf("%s/calendars/%.*s.ics", data_dir, KAP_STR_ARG(schedule));
+}
+
+static char *mark_of(struct kap_str address)
+{
+    return kap_asprintf(MARK "%016" PRIx64 "\r\n", kap_str_hash(address));
+}
+
+bool kap_calendar_copy_read(const char *data_dir, struct kap_str schedule, struct kap_str address, struct kap_buf *out)
+{
+    KAP_AUTO_FREE char *path = path_of(data_dir, schedule);
+    KAP_AUTO_FREE char *mark = mark_of(address);
+    if (read_file(path, KAP_CALENDAR_BYTES + MARK_LINE_BYTES, out, NULL) != KAP_OK ||
+        !kap_str_has_prefix(kap_buf_str(out), kap_str(mark)))
+        return false;
+    out->n -= MARK_LINE_BYTES;
+    memmove(out->p, out->p + MARK_LINE_BYTES, out->n);
+    return true;
+}
+
+enum kap_status kap_calendar_copy_write(const char *data_dir, struct kap_str schedule, struct kap_str address,
+                                        struct kap_str text, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf present = { 0 };
+    if (kap_calendar_copy_read(data_dir, schedule, address, &present) && kap_str_eq(kap_buf_str(&present), text))
+        return KAP_OK;
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/calendars", data_dir);
+    KAP_AUTO_FREE char *path = path_of(data_dir, schedule);
+    KAP_AUTO_FREE char *mark = mark_of(address);
+    KAP_TRY(kap_make_folder(folder, 0700, err));
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    kap_buf_adds(&file, mark);
+    kap_buf_add(&file, text);
+    return kap_file_replace(path, kap_buf_str(&file), err);
+}
+
+void kap_calendar_copy_remove(const char *data_dir, struct kap_str schedule)
+{
+    KAP_AUTO_FREE char *path = path_of(data_dir, schedule);
+    (void)unlink(path);
+}
+
+static void mark_if_unmarked(const char *data_dir, struct kap_str schedule, struct kap_str address)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    KAP_AUTO_FREE char *path = path_of(data_dir, schedule);
+    if (kap_calendar_file_read(path, &text, NULL) == KAP_OK && !kap_str_has_prefix(kap_buf_str(&text), KAP_STR(MARK)))
+        (void)kap_calendar_copy_write(data_dir, schedule, address, kap_buf_str(&text), NULL);
+}
+
+void kap_calendar_copies_tidy(const char *data_dir, struct kap_str (*address_of)(void *ctx, struct kap_str schedule),
+                              void *ctx)
+{
+    const struct kap_str extension = KAP_STR(".ics");
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/calendars", data_dir);
+    DIR *d = opendir(folder);
+    if (!d)
+        return;
+    for (const struct dirent *e; (e = readdir(d)) != NULL;) {
+        const struct kap_str name = kap_str(e->d_name);
+        if (!kap_str_has_suffix(name, extension))
+            continue;
+        const struct kap_str schedule = kap_strn(name.p, name.n - extension.n), address = address_of(ctx, schedule);
+        if (address.n)
+            mark_if_unmarked(data_dir, schedule, address);
+        else
+            kap_calendar_copy_remove(data_dir, schedule);
+    }
+    closedir(d);
+}

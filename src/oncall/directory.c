@@ -1,0 +1,185 @@
+#include "oncall/directory.h"
+
+#include "base/arena.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "config/definitions/definitions.h"
+
+#include <strings.h>
+#include <unicode/uchar.h>
+
+struct name {
+    struct kap_str person;
+    enum kap_name_rank rank;
+    bool is_ambiguous;
+};
+
+struct kap_directory {
+    struct kap_arena *arena;
+    struct kap_map *names; /* by their folded text */
+};
+
+/* --- names --- */
+
+static void fold(struct kap_str name, struct kap_buf *out)
+{
+    bool after_space = false;
+    while (name.n) {
+        uint32_t rune = 0xfffd;
+        const size_t valid = kap_utf8_decode(name.p, name.n, &rune), n = KAP_MAX(valid, (size_t)1);
+        char bytes[4];
+        name = kap_strn(name.p + n, name.n - n);
+        if (u_isUWhiteSpace((UChar32)rune)) {
+            after_space = out->n > 0;
+            continue;
+        }
+        if (after_space)
+            kap_buf_addc(out, ' ');
+        after_space = false;
+        kap_buf_addn(out, bytes, kap_utf8_encode((uint32_t)u_foldCase((UChar32)rune, U_FOLD_CASE_DEFAULT), bytes));
+    }
+}
+
+struct kap_directory *kap_directory_new(void)
+{
+    struct kap_arena *arena = kap_arena_new_small();
+    struct kap_directory *d = KAP_ARENA_NEW(arena, struct kap_directory);
+    *d = (struct kap_directory){ arena, kap_map_new() };
+    return d;
+}
+
+void kap_directory_free(struct kap_directory *d)
+{
+    if (!d)
+        return;
+    kap_map_free(d->names);
+    kap_arena_free(d->arena);
+}
+
+static void put(struct kap_directory *d, struct kap_str key, struct kap_str person, enum kap_name_rank rank)
+{
+    struct name *known = kap_map_get(d->names, key);
+    if (known && known->rank <= rank) {
+        known->is_ambiguous |= known->rank == rank && !kap_str_eq(known->person, person);
+        return;
+    }
+    struct name *name = KAP_ARENA_NEW(d->arena, struct name);
+    *name = (struct name){ kap_arena_str(d->arena, person), rank, false };
+    kap_map_put(d->names, key, name);
+}
+
+/* IDs may differ in nothing but letter case. So each is also known as it is written, under a key that begins with a
+ * space, as no folded name does. */
+void kap_directory_add(struct kap_directory *d, struct kap_str name, struct kap_str person, enum kap_name_rank rank)
+{
+    KAP_AUTO_BUF struct kap_buf folded = { 0 }, exact = { 0 };
+    fold(name, &folded);
+    if (folded.n)
+        put(d, kap_buf_str(&folded), person, rank);
+    kap_buf_addf(&exact, " %.*s", KAP_STR_ARG(name));
+    if (rank == KAP_NAME_ID)
+        put(d, kap_buf_str(&exact), person, rank);
+}
+
+/* Empty: nobody. */
+static struct kap_str person_of(const struct kap_directory *d, struct kap_str text)
+{
+    KAP_AUTO_BUF struct kap_buf folded = { 0 }, exact = { 0 };
+    text = kap_str_trim(text);
+    if (kap_map_len(d->names) == 0)
+        return kap_id_valid(text) ? text : KAP_STR("");
+    fold(text, &folded);
+    const struct name *name = kap_map_get(d->names, kap_buf_str(&folded));
+    if (name && name->is_ambiguous) {
+        kap_buf_addf(&exact, " %.*s", KAP_STR_ARG(text));
+        name = kap_map_get(d->names, kap_buf_str(&exact));
+    }
+    return name ? name->person : KAP_STR("");
+}
+
+static bool add_if_person(const struct kap_directory *d, struct kap_str text, struct kap_named *ret)
+{
+    const struct kap_str person = person_of(d, text);
+    bool is_new = person.n > 0;
+    for (size_t i = 0; i < ret->n && is_new; i++)
+        is_new = !kap_str_eq(ret->people[i], person);
+    if (is_new && ret->n < KAP_COUNT(ret->people))
+        ret->people[ret->n++] = person;
+    return person.n > 0;
+}
+
+/* --- titles --- */
+
+static bool has_at(struct kap_str s, size_t i, const char *text)
+{
+    return s.n - i >= strlen(text) && strncasecmp(s.p + i, text, strlen(text)) == 0;
+}
+
+/* Cuts off the text before the first of the separators, and that separator. The list ends with NULL. */
+static struct kap_str cut(struct kap_str *s, const char *const *separators)
+{
+    const struct kap_str all = *s;
+    for (size_t i = 0; i < all.n; i++)
+        for (const char *const *one = separators; *one; one++)
+            if ((all.p[i] | 0x20) == (**one | 0x20) && has_at(all, i, *one)) {
+                *s = kap_strn(all.p + i + strlen(*one), all.n - i - strlen(*one));
+                return kap_str_trim(kap_strn(all.p, i));
+            }
+    *s = KAP_STR("");
+    return kap_str_trim(all);
+}
+
+/* The rest of these titles is the name of a schedule, which must not be taken for a person:
+ *     On Call - NAME - SCHEDULE                        PagerDuty
+ *     NAME (user) is on call for schedule: SCHEDULE.   Opsgenie */
+static struct kap_str without_schedule(struct kap_str title)
+{
+    static const char pagerduty[] = "On Call - ";
+    static const char *const dash[] = { " - ", NULL };
+    static const char *const opsgenie[] = { " (user) is on call for schedule", " is on call for schedule", NULL };
+    if (!has_at(title, 0, pagerduty))
+        return cut(&title, opsgenie);
+    title = kap_strn(title.p + strlen(pagerduty), title.n - strlen(pagerduty));
+    return cut(&title, dash);
+}
+
+/* "Database: ann", "Primary (ann)", "ann on call". A name among other words does not count: "Lunch with ann" puts nobody
+ * on call, and "Ann Miller" may be another person than ann. */
+static bool add_parts(const struct kap_directory *d, struct kap_str item, struct kap_named *ret)
+{
+    static const char *const separators[] = { ":",        "|",       "(",        ")",        "[",           "]",
+                                              "<",        ">",       " - ",      " \u2013 ", " is on call", " on call",
+                                              " on-call", " oncall", "on call ", "on-call ", "oncall ",     NULL };
+    bool has_any = false;
+    while (item.n)
+        has_any |= add_if_person(d, cut(&item, separators), ret);
+    return has_any;
+}
+
+static void add_list(const struct kap_directory *d, struct kap_str list, bool by_parts, struct kap_named *ret)
+{
+    static const char *const commas[] = { ",", ";", "&", "/", " + ", " and ", NULL };
+    while (list.n) {
+        const struct kap_str item = cut(&list, commas);
+        if (item.n && !add_if_person(d, item, ret) && !(by_parts && add_parts(d, item, ret)) && !ret->has_unknown) {
+            ret->has_unknown = true;
+            ret->unknown = item;
+        }
+    }
+}
+
+void kap_directory_find(const struct kap_directory *d, const struct kap_calendar_label *label, struct kap_named *ret)
+{
+    const struct kap_str names = without_schedule(label->title);
+    *ret = (struct kap_named){ 0 };
+    if (add_if_person(d, names, ret)) /* a name may have a comma: "Miller, Ann" */
+        return;
+    add_list(d, names, kap_map_len(d->names) > 0, ret);
+    if (ret->n)
+        return;
+    for (size_t i = 0; i < label->nattendees; i++)
+        if (!add_if_person(d, label->attendees[i].address, ret))
+            (void)add_if_person(d, label->attendees[i].name, ret);
+    ret->has_unknown = ret->n == 0;
+    ret->unknown = names;
+}

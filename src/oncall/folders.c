@@ -1,0 +1,44 @@
+/* People and schedules in the load directory: a file in YAML or JSON for each, whose name is its ID. */
+#include "oncall/impl.h"
+
+#include "oncall/read.h"
+
+static enum kap_status take(struct kap_oncall *o, enum kap_oncall_kind kind, const struct kap_definition_file *f,
+                            bool *changed, struct kap_error *err)
+{
+    json_t *tree;
+    KAP_TRY(kap_on_call_read_file(f->text, f->name, &tree, err));
+    json_t *had = kap_oncall_get(o, kind, f->name);
+    *changed = !json_equal(had, tree);
+    const enum kap_status st = *changed ? kap_oncall_put(o, kind, tree, KAP_HOST_EXEC, NULL, err) : KAP_OK;
+    json_decref(had);
+    json_decref(tree);
+    return st;
+}
+
+static enum kap_status take_person(void *o, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+{
+    return take(o, KAP_ONCALL_PERSON, f, changed, err);
+}
+
+static enum kap_status take_schedule(void *o, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+{
+    return take(o, KAP_ONCALL_SCHEDULE, f, changed, err);
+}
+
+static enum kap_status drop_person(void *o, struct kap_str id, struct kap_error *err)
+{
+    return kap_oncall_drop(o, KAP_ONCALL_PERSON, id, err);
+}
+
+static enum kap_status drop_schedule(void *o, struct kap_str id, struct kap_error *err)
+{
+    return kap_oncall_drop(o, KAP_ONCALL_SCHEDULE, id, err);
+}
+
+/* A schedule names people, so it is loaded after them and deleted before them. */
+const struct kap_definition_folder oncall_folders[] = {
+    { "people", .load_rank = 3, .drop_rank = 2, .take_tree = take_person, .drop = drop_person },
+    { "schedules", .load_rank = 4, .drop_rank = 1, .take_tree = take_schedule, .drop = drop_schedule },
+    { 0 },
+};

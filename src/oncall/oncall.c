@@ -1,0 +1,526 @@
+/* The definitions, under the IDs "person/ID", "schedule/ID" and "override/ID" of the registry. */
+#include "oncall/impl.h"
+
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "alerts/handlers/handlers.h"
+#include "oncall/migrate.h"
+#include "oncall/read.h"
+
+static const char *const kind_names[KAP_ONCALL_KINDS] = { "person", "schedule", "override" };
+
+/* --- people --- */
+
+static const struct kap_handler_type *type_of(const char *kind)
+{
+    const struct kap_handler_type *const *t = kap_handler_types;
+    while (*t && strcmp((*t)->kind, kind) != 0)
+        t++;
+    return *t && !(*t)->internal && !(*t)->escalates ? *t : NULL;
+}
+
+static void free_person(struct person *p)
+{
+    if (!p)
+        return;
+    for (size_t i = 0; i < p->n; i++)
+        kap_handler_unref(p->contacts[i].handler);
+    json_decref(p->problems);
+    kap_arena_free(p->arena);
+}
+
+/* "ann/ntfy", and "ann/ntfy-2" for the second one of that kind. */
+static struct kap_str contact_id(const struct person *p, const char *kind)
+{
+    size_t same = 1;
+    for (size_t i = 0; i < p->n; i++)
+        same += strcmp(p->contacts[i].handler->type->kind, kind) == 0;
+    return kap_str(same > 1 ? kap_arena_printf(p->arena, "%.*s/%s-%zu", KAP_STR_ARG(p->id), kind, same)
+                            : kap_arena_printf(p->arena, "%.*s/%s", KAP_STR_ARG(p->id), kind));
+}
+
+static enum kap_status make_handler(const struct kap_oncall *o, struct person *p, const struct kap_handler_spec *given,
+                                    struct contact *c, struct kap_error *err)
+{
+    const struct kap_handler_type *type = type_of(given->kind);
+    struct kap_handler_env env;
+    struct kap_handler_spec spec = *given;
+    if (!type)
+        return kap_fail(err, KAP_EINVAL, "no handler of the kind \"%s\" sends messages", given->kind);
+    c->id = contact_id(p, type->kind);
+    KAP_AUTO_FREE char *id = kap_strndup(c->id.p, c->id.n);
+    spec.id = id;
+    if (spec.rules.deliver == KAP_DELIVER_BY_KIND && type->deliver < KAP_DELIVER_NEWEST)
+        spec.rules.deliver = KAP_DELIVER_NEWEST;
+    kap_topics_env(o->opts.topics, type, &env);
+    return kap_handler_new(type, &spec, &env, &c->handler, err);
+}
+
+/* A contact is written as the definition of a handler, without topic and ID. */
+static enum kap_status read_contact(const struct kap_oncall *o, struct person *p, const json_t *json,
+                                    struct kap_error *err)
+{
+    struct contact *c = &p->contacts[p->n];
+    struct kap_handler_spec spec;
+    if (!json_is_object(json))
+        return kap_fail(err, KAP_EINVAL, "must be an object like {\"kind\": \"ntfy\", \"options\": {..}}");
+    KAP_TRY(kap_on_call_read_after(json_object_get(json, "after"), &c->after_ns, err));
+    json_t *copy = json_copy((json_t *)(uintptr_t)json);
+    json_object_del(copy, "after");
+    json_object_set_new(copy, "id", json_string("contact"));
+    json_object_set_new(copy, "topic", json_string("contact"));
+    enum kap_status st = kap_handler_spec_read(copy, NULL, &spec, err);
+    json_decref(copy);
+    if (st != KAP_OK)
+        return st;
+    st = make_handler(o, p, &spec, c, err);
+    kap_handler_spec_done(&spec);
+    p->n += st == KAP_OK;
+    return st;
+}
+
+static void add_name(struct kap_people *list, struct kap_str name, struct kap_arena *arena)
+{
+    list->v = KAP_ARENA_ROOM(arena, list->v, list->n);
+    list->v[list->n++] = kap_arena_str(arena, name);
+}
+
+static enum kap_status read_names(struct person *p, const json_t *names, struct kap_error *err)
+{
+    enum { MOST = 16 };
+    const bool is_list = json_is_array(names);
+    const size_t n = is_list ? json_array_size(names) : names != NULL;
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_str name = kap_str_trim(kap_on_call_text(is_list ? json_array_get(names, i) : names));
+        if (name.n == 0 || i == MOST)
+            return kap_fail(err, KAP_EINVAL, "\"names\" must be a list of at most %d names or mail addresses", MOST);
+        add_name(&p->names, name, p->arena);
+    }
+    return KAP_OK;
+}
+
+static void read_addresses(struct person *p, const struct contact *c, const json_t *json)
+{
+    const json_t *to = json_object_get(json_object_get(json, "options"), "to");
+    if (strcmp(c->handler->type->kind, "smtp") != 0)
+        return;
+    if (json_is_string(to))
+        add_name(&p->addresses, kap_on_call_text(to), p->arena);
+    for (size_t i = 0; i < json_array_size(to); i++)
+        add_name(&p->addresses, kap_on_call_text(json_array_get(to, i)), p->arena);
+}
+
+static enum kap_status fill_person(const struct kap_oncall *o, struct person *p, const json_t *json,
+                                   struct kap_error *err)
+{
+    enum { MOST = 16 };
+    static const char *const known[] = { "id", "person", "names", "contacts", NULL };
+    const json_t *id = json_object_get(json, "person"), *list = json_object_get(json, "contacts");
+    KAP_TRY(kap_on_call_members(json, known, err));
+    if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), p->arena, &p->id, err) != KAP_OK)
+        return kap_wrap(err, "\"id\"");
+    if (json_array_size(list) == 0 || json_array_size(list) > MOST)
+        return kap_fail(err, KAP_EINVAL, "\"contacts\" must be a list of 1 to %d contacts", MOST);
+    p->contacts = KAP_ARENA_ARRAY(p->arena, struct contact, json_array_size(list));
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (read_contact(o, p, json_array_get(list, i), err) != KAP_OK)
+            return kap_wrap(err, "contact %zu", i + 1);
+        read_addresses(p, &p->contacts[i], json_array_get(list, i));
+    }
+    return read_names(p, json_object_get(json, "names"), err);
+}
+
+static enum kap_status read_person(const struct kap_oncall *o, const json_t *json, struct person **ret,
+                                   struct kap_error *err)
+{
+    struct kap_arena *arena = kap_arena_new_small();
+    struct person *p = KAP_ARENA_NEW(arena, struct person);
+    p->arena = arena;
+    if (fill_person(o, p, json, err) != KAP_OK) {
+        free_person(p);
+        return kap_wrap(err, "person");
+    }
+    *ret = p;
+    return KAP_OK;
+}
+
+struct person *oncall_person(const struct kap_oncall *o, struct kap_str id)
+{
+    struct person *p = kap_map_get(o->people, id);
+    void *other;
+    for (size_t i = 0; !p && kap_map_next(o->people, &i, NULL, &other);)
+        if (kap_str_is_nocase(id, ((struct person *)other)->id.p))
+            p = other;
+    return p;
+}
+
+/* --- the people of calendars; with the lock held --- */
+
+const struct kap_directory *oncall_directory(struct kap_oncall *o)
+{
+    void *v;
+    if (o->directory)
+        return o->directory;
+    o->directory = kap_directory_new();
+    for (size_t i = 0; kap_map_next(o->people, &i, NULL, &v);) {
+        const struct person *p = v;
+        kap_directory_add(o->directory, p->id, p->id, KAP_NAME_ID);
+        for (size_t k = 0; k < p->names.n; k++)
+            kap_directory_add(o->directory, p->names.v[k], p->id, KAP_NAME_GIVEN);
+        for (size_t k = 0; k < p->addresses.n; k++)
+            kap_directory_add(o->directory, p->addresses.v[k], p->id, KAP_NAME_OF_CONTACT);
+    }
+    return o->directory;
+}
+
+const struct kap_roster *oncall_roster_of(const struct plan *p)
+{
+    static const struct kap_roster empty;
+    if (!p->calendar)
+        return &empty;
+    struct plan *own = kap_map_get(p->owner->schedules, p->schedule->id);
+    if (!own->roster)
+        own->roster = kap_roster_new(p->calendar, oncall_directory(p->owner));
+    return own->roster;
+}
+
+struct kap_duties oncall_calendar_of(const struct plan *p)
+{
+    const struct kap_roster *roster = oncall_roster_of(p);
+    return (struct kap_duties){ roster->v, roster->n };
+}
+
+static void forget_names(struct kap_oncall *o)
+{
+    void *p;
+    if (!o->directory)
+        return;
+    kap_directory_free(KAP_STEAL(o->directory));
+    for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &p);)
+        kap_roster_free(KAP_STEAL(((struct plan *)p)->roster));
+}
+
+/* --- in memory; with the lock held --- */
+
+static void free_plan(struct plan *p)
+{
+    if (!p)
+        return;
+    kap_schedule_free(p->schedule);
+    kap_calendar_free(p->calendar);
+    kap_roster_free(p->roster);
+    kap_free(p->problem);
+    json_decref(p->problems);
+    kap_free(p);
+}
+
+static void remove_one(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id)
+{
+    if (kind == KAP_ONCALL_PERSON) {
+        free_person(kap_map_del(o->people, id));
+        forget_names(o);
+    } else if (kind == KAP_ONCALL_SCHEDULE) {
+        free_plan(kap_map_del(o->schedules, id));
+        oncall_calendars_wake(o);
+    } else {
+        struct override *v = kap_map_del(o->overrides, id);
+        if (v)
+            kap_arena_free(v->arena);
+    }
+}
+
+static void put_schedule(struct kap_oncall *o, struct kap_schedule *s, json_t *problems)
+{
+    struct plan *p = kap_map_get(o->schedules, s->id);
+    if (!p) {
+        p = KAP_NEW(struct plan);
+        p->owner = o;
+        kap_map_put(o->schedules, s->id, p);
+    }
+    p->defined = ++o->changes;
+    if (!p->schedule || !kap_str_eq(p->schedule->calendar, s->calendar)) {
+        p->addressed = p->defined;
+        kap_calendar_free(KAP_STEAL(p->calendar));
+        kap_roster_free(KAP_STEAL(p->roster));
+        kap_free(KAP_STEAL(p->problem));
+    }
+    kap_schedule_free(p->schedule);
+    p->schedule = s;
+    json_decref(p->problems);
+    p->problems = json_incref(problems);
+    oncall_calendars_wake(o);
+}
+
+/* A definition that was read, and not taken yet. */
+struct parsed {
+    struct person *person;
+    struct kap_schedule *schedule;
+    struct override *override;
+    json_t *problems; /* of a stored definition: see migrate.h */
+};
+
+static enum kap_status parse(const struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
+                             struct parsed *ret, struct kap_error *err)
+{
+    *ret = (struct parsed){ 0 };
+    switch (kind) {
+    case KAP_ONCALL_PERSON: return read_person(o, json, &ret->person, err);
+    case KAP_ONCALL_SCHEDULE: return kap_schedule_read(json, &ret->schedule, err);
+    default: return oncall_override_read(json, &ret->override, err);
+    }
+}
+
+static struct kap_str id_of(const struct parsed *p)
+{
+    return p->person ? p->person->id : p->schedule ? p->schedule->id : p->override->id;
+}
+
+static void drop_parsed(const struct parsed *p)
+{
+    free_person(p->person);
+    kap_schedule_free(p->schedule);
+    if (p->override)
+        kap_arena_free(p->override->arena);
+}
+
+static enum kap_status apply(void *ctx, struct kap_str key, void *parsed, struct kap_error *err)
+{
+    struct kap_oncall *o = ctx;
+    struct parsed *p = parsed;
+    kap_lock(&o->lock);
+    if (p->person) {
+        p->person->problems = json_incref(p->problems);
+        remove_one(o, KAP_ONCALL_PERSON, p->person->id);
+        kap_map_put(o->people, p->person->id, p->person);
+    } else if (p->schedule) {
+        put_schedule(o, p->schedule, p->problems);
+    } else {
+        remove_one(o, KAP_ONCALL_OVERRIDE, p->override->id);
+        kap_map_put(o->overrides, p->override->id, p->override);
+    }
+    o->revision++;
+    kap_unlock(&o->lock);
+    json_decref(p->problems);
+    kap_free(p);
+    return KAP_OK;
+}
+
+/* --- stored --- */
+
+static bool split(struct kap_str key, enum kap_oncall_kind *kind, struct kap_str *id)
+{
+    for (int k = 0; k < KAP_ONCALL_KINDS; k++) {
+        const size_t n = strlen(kind_names[k]);
+        if (key.n > n + 1 && memcmp(key.p, kind_names[k], n) == 0 && key.p[n] == '/') {
+            *kind = (enum kap_oncall_kind)k;
+            *id = kap_strn(key.p + n + 1, key.n - n - 1);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void key_of(enum kap_oncall_kind kind, struct kap_str id, struct kap_buf *ret)
+{
+    kap_buf_addf(ret, "%s/%.*s", kind_names[kind], KAP_STR_ARG(id));
+}
+
+static enum kap_status parse_stored(void *ctx, struct kap_str key, struct kap_str text, void **ret,
+                                    struct kap_error *err)
+{
+    enum kap_oncall_kind kind;
+    struct kap_str id;
+    if (!split(key, &kind, &id))
+        return kap_fail(err, KAP_EINVAL, "this version does not know the kind of a definition");
+    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
+    kap_on_call_name_members(json);
+    json_t *problems = kap_on_call_migrate(json);
+    for (size_t i = 0; i < json_array_size(problems); i++)
+        kap_log(KAP_LOG_WARN, "oncall", "a stored definition must be corrected", kap_kv_n("id", key),
+                kap_kv_n("err", kap_on_call_text(json_array_get(problems, i))));
+    struct parsed *p = KAP_NEW(struct parsed);
+    const enum kap_status st = parse(ctx, kind, json, p, err);
+    json_decref(json);
+    if (st != KAP_OK) {
+        json_decref(problems);
+        kap_free(p);
+        return st;
+    }
+    p->problems = problems;
+    *ret = p;
+    return KAP_OK;
+}
+
+static void discard(void *parsed)
+{
+    struct parsed *p = parsed;
+    drop_parsed(p);
+    json_decref(p->problems);
+    kap_free(p);
+}
+
+static void remove_stored(void *ctx, struct kap_str key)
+{
+    struct kap_oncall *o = ctx;
+    enum kap_oncall_kind kind;
+    struct kap_str id;
+    if (!split(key, &kind, &id))
+        return;
+    kap_lock(&o->lock);
+    remove_one(o, kind, id);
+    o->revision++;
+    kap_unlock(&o->lock);
+}
+
+static const struct kap_definition_type definition_type = {
+    .service = "oncall",
+    .unusable = "cannot use a definition",
+    .parse = parse_stored,
+    .apply = apply,
+    .discard = discard,
+    .remove = remove_stored,
+    .folders = oncall_folders,
+};
+
+static enum kap_status store(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id, const json_t *json,
+                             struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
+    key_of(kind, id, &key);
+    return kap_definitions_put(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), kap_str(text), err);
+}
+
+/* Overrides that ended a month ago go with the next one that is made. */
+static void drop_old_overrides(struct kap_oncall *o)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const int64_t before_ns = kap_clock_wall(o->opts.clock) - 30 * 24 * KAP_HOUR;
+    size_t n = 0;
+    void *p;
+    kap_lock(&o->lock);
+    struct kap_str *old = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(o->overrides) + 1);
+    for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);)
+        if (((const struct override *)p)->duty.to_ns < before_ns)
+            old[n++] = kap_arena_str(arena, ((const struct override *)p)->id);
+    kap_unlock(&o->lock);
+    for (size_t i = 0; i < n; i++)
+        (void)kap_oncall_drop(o, KAP_ONCALL_OVERRIDE, old[i], NULL);
+}
+
+/* It looks at what was parsed, because the JSON has several spellings for the same handler. */
+static enum kap_status check_host(const struct parsed *p, enum kap_host_right right, struct kap_error *err)
+{
+    for (size_t i = 0; p->person && i < p->person->n; i++)
+        KAP_TRY(kap_host_check_handler(right, p->person->contacts[i].handler->type, err));
+    const bool reads_file = p->schedule && p->schedule->calendar.n && !oncall_is_url(p->schedule->calendar);
+    return reads_file ? kap_host_check(right, KAP_HOST_READ, "the calendar", err) : KAP_OK;
+}
+
+static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kind kind, json_t *json,
+                                       enum kap_host_right right, struct kap_buf *ret_id, struct kap_error *err)
+{
+    struct parsed p;
+    enum kap_status st = KAP_OK;
+    kap_on_call_name_members(json);
+    if (kind == KAP_ONCALL_OVERRIDE)
+        KAP_TRY(oncall_override_complete(o, json, err));
+    KAP_TRY(parse(o, kind, json, &p, err));
+    if (p.schedule && kap_calendar_source_check(p.schedule->calendar, err) != KAP_OK)
+        st = kap_wrap(err, "schedule: \"calendar\"");
+    if (st == KAP_OK)
+        st = check_host(&p, right, err);
+    if (st == KAP_OK)
+        st = store(o, kind, id_of(&p), json, err);
+    if (st == KAP_OK && ret_id)
+        kap_buf_add(ret_id, id_of(&p));
+    drop_parsed(&p);
+    return st;
+}
+
+enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *given,
+                               enum kap_host_right right, struct kap_buf *ret_id, struct kap_error *err)
+{
+    json_t *json = json_deep_copy(given);
+    const enum kap_status st = check_and_store(o, kind, json, right, ret_id, err);
+    json_decref(json);
+    if (st == KAP_OK && kind == KAP_ONCALL_OVERRIDE)
+        drop_old_overrides(o);
+    return st;
+}
+
+json_t *kap_oncall_get(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 }, text = { 0 };
+    key_of(kind, id, &key);
+    if (kap_definitions_get(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), &text, NULL) != KAP_OK)
+        return NULL;
+    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
+    kap_on_call_name_members(json);
+    return json;
+}
+
+enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
+                                struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    json_t *old = kap_oncall_get(o, kind, id);
+    json_decref(old);
+    if (!old)
+        return kap_fail(err, KAP_ENOTFOUND, "there is no %s \"%.*s\"", kind_names[kind], KAP_STR_ARG(id));
+    key_of(kind, id, &key);
+    return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
+}
+
+/* --- life --- */
+
+enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap_oncall **ret, struct kap_error *err)
+{
+    struct kap_oncall *o = KAP_NEW(struct kap_oncall);
+    o->opts = *opts;
+    o->people = kap_map_new();
+    o->schedules = kap_map_new();
+    o->overrides = kap_map_new();
+    kap_mutex_init(&o->lock, "oncall");
+    enum kap_status st = kap_definitions_register(opts->definitions, KAP_DEFINITION_ON_CALL, &definition_type, o, err);
+    if (st == KAP_OK)
+        st = oncall_calendars_start(o, err);
+    if (st != KAP_OK) {
+        kap_definitions_unregister(opts->definitions, KAP_DEFINITION_ON_CALL);
+        kap_oncall_free(o);
+        return st;
+    }
+    *ret = o;
+    const struct kap_schedules schedules = oncall_schedules(o);
+    kap_topics_set_schedules(opts->topics, &schedules);
+    return KAP_OK;
+}
+
+void kap_oncall_stop(struct kap_oncall *o)
+{
+    if (!o)
+        return;
+    kap_definitions_unregister(o->opts.definitions, KAP_DEFINITION_ON_CALL);
+    oncall_calendars_stop(o);
+}
+
+void kap_oncall_free(struct kap_oncall *o)
+{
+    void *p;
+    if (!o)
+        return;
+    kap_topics_set_schedules(o->opts.topics, NULL);
+    for (size_t i = 0; kap_map_next(o->people, &i, NULL, &p);)
+        free_person(p);
+    for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &p);)
+        free_plan(p);
+    for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);)
+        kap_arena_free(((struct override *)p)->arena);
+    kap_directory_free(o->directory);
+    kap_map_free(o->people);
+    kap_map_free(o->schedules);
+    kap_map_free(o->overrides);
+    kap_mutex_destroy(&o->lock);
+    kap_free(o);
+}

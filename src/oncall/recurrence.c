@@ -1,0 +1,353 @@
+#include "oncall/recurrence.h"
+
+#include "base/mem.h"
+
+enum { MOST = 366, WEEK = 7, THURSDAY = 4 /* 1970-01-01 */, QUOTED = 40 };
+
+static void add(struct kap_numbers *set, int64_t n)
+{
+    set->bits[(n + MOST) / 64] |= UINT64_C(1) << (n + MOST) % 64;
+    set->has_any = true;
+}
+
+static bool has(const struct kap_numbers *set, int64_t n)
+{
+    return n >= -MOST && n <= MOST && set->bits[(n + MOST) / 64] >> (n + MOST) % 64 & 1;
+}
+
+static bool allows(const struct kap_numbers *set, int64_t n)
+{
+    return !set->has_any || has(set, n);
+}
+
+/* `index` counts from 0. A negative number of the set counts from the end. */
+static bool allows_place(const struct kap_numbers *set, int64_t index, int64_t total)
+{
+    return allows(set, index + 1) || has(set, index - total);
+}
+
+static int64_t modulo(int64_t a, int64_t b)
+{
+    return a - kap_floor_div(a, b) * b;
+}
+
+static int weekday_of(int64_t day)
+{
+    return (int)modulo(day + THURSDAY, WEEK);
+}
+
+/* --- reading --- */
+
+static int index_of(struct kap_str word, const char *const *words, int n)
+{
+    while (n-- > 0 && !kap_str_is_nocase(word, words[n]))
+        continue;
+    return n;
+}
+
+static int read_weekday(struct kap_str s)
+{
+    static const char *const names[WEEK] = { "SU", "MO", "TU", "WE", "TH", "FR", "SA" };
+    return index_of(s, names, WEEK);
+}
+
+static bool read_number(struct kap_str s, int64_t low, int64_t high, int64_t *ret)
+{
+    const size_t plus = s.n > 1 && s.p[0] == '+' && s.p[1] != '-';
+    return kap_str_to_i64(kap_strn(s.p + plus, s.n - plus), ret) && *ret >= low && *ret <= high;
+}
+
+static bool read_numbers(struct kap_str list, int64_t low, int64_t high, struct kap_numbers *ret)
+{
+    do {
+        int64_t n;
+        if (!read_number(kap_str_item(&list), low, high, &n) || (n == 0 && low < 0))
+            return false;
+        add(ret, n);
+    } while (list.n);
+    return true;
+}
+
+/* "MO,-1FR" */
+static bool read_days(struct kap_str list, struct kap_recurrence *r)
+{
+    enum { WEEKS = 53 };
+    do {
+        const struct kap_str item = kap_str_item(&list);
+        const int day = item.n >= 2 ? read_weekday(kap_strn(item.p + item.n - 2, 2)) : -1;
+        int64_t n = 0;
+        if (day < 0 || (item.n > 2 && (!read_number(kap_strn(item.p, item.n - 2), -WEEKS, WEEKS, &n) || n == 0)))
+            return false;
+        if (n != 0 && r->frequency < KAP_MONTHLY)
+            return false;
+        add(&r->by_day[day], n);
+    } while (list.n);
+    r->has_days = true;
+    return true;
+}
+
+static bool read_part(struct kap_recurrence *r, struct kap_str key, struct kap_str value)
+{
+    static const struct {
+        const char *key;
+        int low, high;
+    } lists[KAP_BY_PARTS] = {
+        [KAP_BY_SECOND] = { "BYSECOND", 0, 60 },
+        [KAP_BY_MINUTE] = { "BYMINUTE", 0, 59 },
+        [KAP_BY_HOUR] = { "BYHOUR", 0, 23 },
+        [KAP_BY_MONTH_DAY] = { "BYMONTHDAY", -31, 31 },
+        [KAP_BY_YEAR_DAY] = { "BYYEARDAY", -MOST, MOST },
+        [KAP_BY_WEEK] = { "BYWEEKNO", -53, 53 },
+        [KAP_BY_MONTH] = { "BYMONTH", 1, 12 },
+        [KAP_BY_POSITION] = { "BYSETPOS", -MOST, MOST },
+    };
+    for (size_t i = 0; i < KAP_BY_PARTS; i++)
+        if (kap_str_is_nocase(key, lists[i].key))
+            return read_numbers(value, lists[i].low, lists[i].high, &r->by[i]);
+    if (kap_str_is_nocase(key, "BYDAY"))
+        return read_days(value, r);
+    if (kap_str_is_nocase(key, "INTERVAL"))
+        return read_number(value, 1, INT32_MAX, &r->interval);
+    if (kap_str_is_nocase(key, "COUNT")) /* some programs write -1 for no limit */
+        return kap_str_is(value, "-1") || read_number(value, 1, INT32_MAX, &r->count);
+    if (kap_str_is_nocase(key, "UNTIL")) {
+        r->has_until = true;
+        return kap_ical_time(value, &r->until);
+    }
+    if (kap_str_is_nocase(key, "WKST")) {
+        r->week_start = read_weekday(value);
+        return r->week_start >= 0;
+    }
+    if (kap_str_is_nocase(key, "RSCALE")) /* RFC 7529, with its default values */
+        return kap_str_is_nocase(value, "GREGORIAN");
+    if (kap_str_is_nocase(key, "SKIP"))
+        return kap_str_is_nocase(value, "OMIT");
+    return kap_str_is_nocase(key, "FREQ") || (key.n > 2 && kap_str_is_nocase(kap_strn(key.p, 2), "X-"));
+}
+
+/* Cuts "KEY=value;" off the text. */
+static struct kap_str cut_part(struct kap_str *text, struct kap_str *ret_key, struct kap_str *ret_value)
+{
+    const char *end = memchr(text->p, ';', text->n);
+    const struct kap_str part = kap_strn(text->p, end ? (size_t)(end - text->p) : text->n);
+    const char *equals = memchr(part.p, '=', part.n);
+    const size_t key = equals ? (size_t)(equals - part.p) : part.n;
+    *text = end ? kap_strn(end + 1, text->n - part.n - 1) : KAP_STR("");
+    *ret_key = kap_str_trim(kap_strn(part.p, key));
+    *ret_value = equals ? kap_str_trim(kap_strn(equals + 1, part.n - key - 1)) : KAP_STR("");
+    return kap_str_trim(part);
+}
+
+static int frequency_of(struct kap_str text)
+{
+    static const char *const names[] = { "SECONDLY", "MINUTELY", "HOURLY", "DAILY", "WEEKLY", "MONTHLY", "YEARLY" };
+    for (struct kap_str key, value; text.n;) {
+        (void)cut_part(&text, &key, &value);
+        if (kap_str_is_nocase(key, "FREQ"))
+            return index_of(value, names, KAP_COUNT(names));
+    }
+    return -1;
+}
+
+/* What the rule leaves open is taken from the start. */
+static void complete(struct kap_recurrence *r, bool is_date)
+{
+    const int64_t day = kap_floor_div(r->start_s, KAP_DAY_S), second = r->start_s - day * KAP_DAY_S;
+    const int64_t clock[] = { second % 60, second / 60 % 60, second / 3600 };
+    const struct kap_date date = kap_day_date(day);
+    for (int unit = KAP_BY_SECOND; unit <= KAP_BY_HOUR; unit++) {
+        if (is_date)
+            r->by[unit] = (struct kap_numbers){ 0 };
+        if ((int)r->frequency > unit && !r->by[unit].has_any)
+            add(&r->by[unit], clock[unit]);
+    }
+    if (r->has_days || r->by[KAP_BY_MONTH_DAY].has_any || r->by[KAP_BY_YEAR_DAY].has_any)
+        return;
+    if (r->frequency == KAP_WEEKLY || r->by[KAP_BY_WEEK].has_any) {
+        add(&r->by_day[weekday_of(day)], 0);
+        r->has_days = true;
+    } else if (r->frequency >= KAP_MONTHLY) {
+        add(&r->by[KAP_BY_MONTH_DAY], date.day);
+        if (r->frequency == KAP_YEARLY && !r->by[KAP_BY_MONTH].has_any)
+            add(&r->by[KAP_BY_MONTH], date.month);
+    }
+}
+
+enum kap_status kap_recurrence_parse(struct kap_str text, struct kap_ical_time start, struct kap_recurrence *ret,
+                                     struct kap_error *err)
+{
+    const int frequency = frequency_of(text);
+    if (frequency < 0)
+        return kap_fail(err, KAP_EINVAL, "it has no valid FREQ");
+    if (start.is_date && frequency < KAP_DAILY)
+        return kap_fail(err, KAP_EINVAL, "whole days cannot repeat by the hour, minute or second");
+    *ret = (struct kap_recurrence){ .start_s = start.local_s, .frequency = frequency, .interval = 1, .week_start = 1 };
+    for (struct kap_str key, value; text.n;) {
+        const struct kap_str part = cut_part(&text, &key, &value);
+        if (part.n && !read_part(ret, key, value))
+            return kap_fail(err, KAP_EINVAL, "\"%.*s\" is not understood", KAP_STR_ARG(kap_utf8_cut(part, QUOTED)));
+    }
+    complete(ret, start.is_date);
+    return KAP_OK;
+}
+
+/* --- days --- */
+
+static int64_t first_day(int year, int month)
+{
+    return kap_date_day((struct kap_date){ year, month, 1 });
+}
+
+static int64_t week_begin(const struct kap_recurrence *r, int64_t day)
+{
+    return day - modulo(weekday_of(day) - r->week_start, WEEK);
+}
+
+/* A week belongs to the year that has at least four of its days. */
+static bool allows_week(const struct kap_recurrence *r, int64_t day)
+{
+    if (!r->by[KAP_BY_WEEK].has_any)
+        return true;
+    const int64_t begin = week_begin(r, day);
+    const int year = kap_day_date(begin + 3).year;
+    const int64_t first = week_begin(r, first_day(year, 1) + 3), next = week_begin(r, first_day(year + 1, 1) + 3);
+    return allows_place(&r->by[KAP_BY_WEEK], (begin - first) / WEEK, (next - first) / WEEK);
+}
+
+static bool allows_day(const struct kap_recurrence *r, int64_t day)
+{
+    const struct kap_numbers *ordinals = &r->by_day[weekday_of(day)];
+    if (r->has_days && !ordinals->has_any)
+        return false;
+    const struct kap_date date = kap_day_date(day);
+    const int64_t month = day - date.day + 1, next_month = first_day(date.year, date.month + 1);
+    const int64_t year = first_day(date.year, 1), next_year = first_day(date.year + 1, 1);
+    if (!allows(&r->by[KAP_BY_MONTH], date.month) ||
+        !allows_place(&r->by[KAP_BY_MONTH_DAY], day - month, next_month - month) ||
+        !allows_place(&r->by[KAP_BY_YEAR_DAY], day - year, next_year - year) || !allows_week(r, day))
+        return false;
+    const bool in_year = r->frequency == KAP_YEARLY && !r->by[KAP_BY_MONTH].has_any;
+    const int64_t before = day - (in_year ? year : month), after = (in_year ? next_year : next_month) - 1 - day;
+    return allows(ordinals, 0) || has(ordinals, before / WEEK + 1) || has(ordinals, -(after / WEEK) - 1);
+}
+
+/* --- periods: the seconds, minutes, .., years of the frequency --- */
+
+static const int64_t unit_s[] = { 1, 60, 3600, KAP_DAY_S };
+
+/* Periods are numbered without gaps. */
+static int64_t period_at(const struct kap_recurrence *r, int64_t local_s)
+{
+    const int64_t day = kap_floor_div(local_s, KAP_DAY_S);
+    if (r->frequency <= KAP_DAILY)
+        return kap_floor_div(local_s, unit_s[r->frequency]);
+    if (r->frequency == KAP_WEEKLY)
+        return kap_floor_div(day + THURSDAY - r->week_start, WEEK);
+    const struct kap_date date = kap_day_date(day);
+    return r->frequency == KAP_MONTHLY ? date.year * INT64_C(12) + date.month - 1 : date.year;
+}
+
+static int64_t period_begin_s(const struct kap_recurrence *r, int64_t period)
+{
+    switch (r->frequency) {
+    case KAP_YEARLY: return first_day((int)period, 1) * KAP_DAY_S;
+    case KAP_MONTHLY: return first_day((int)kap_floor_div(period, 12), (int)modulo(period, 12) + 1) * KAP_DAY_S;
+    case KAP_WEEKLY: return (period * WEEK - THURSDAY + r->week_start) * KAP_DAY_S;
+    default: return period * unit_s[r->frequency];
+    }
+}
+
+/* The first period of the rule that does not end before this time. */
+static int64_t period_from(const struct kap_recurrence *r, int64_t local_s)
+{
+    const int64_t first = period_at(r, r->start_s), period = KAP_MAX(period_at(r, local_s), first);
+    return period + modulo(first - period, r->interval);
+}
+
+/* The candidates of a period are all combinations of its days, hours, minutes and seconds. */
+struct walk {
+    const struct kap_recurrence *r;
+    int64_t from_s, to_s, left, *steps;
+    void (*fn)(void *ctx, int64_t local_s);
+    void *ctx;
+    int64_t days[MOST], ndays;
+    int64_t clock[3][61], nclock[3]; /* by KAP_BY_SECOND, KAP_BY_MINUTE, KAP_BY_HOUR */
+};
+
+static void list_clock(struct walk *w)
+{
+    for (int unit = KAP_BY_SECOND; unit <= KAP_BY_HOUR; unit++)
+        for (int n = 0; n < 60; n++)
+            if (has(&w->r->by[unit], n))
+                w->clock[unit][w->nclock[unit]++] = n;
+}
+
+/* Returns the earliest time after the period at which there can be a candidate. */
+static int64_t list_candidates(struct walk *w, int64_t period)
+{
+    const struct kap_recurrence *r = w->r;
+    const int64_t begin_s = period_begin_s(r, period), end_s = period_begin_s(r, period + 1);
+    int64_t day = kap_floor_div(begin_s, KAP_DAY_S);
+    for (w->ndays = 0; day * KAP_DAY_S < end_s; day++, --*w->steps)
+        if (allows_day(r, day))
+            w->days[w->ndays++] = day;
+    if (w->ndays == 0)
+        return day * KAP_DAY_S;
+    for (int unit = KAP_BY_HOUR; unit >= (int)r->frequency; unit--) {
+        const int64_t n = modulo(begin_s, unit_s[unit + 1]) / unit_s[unit];
+        w->clock[unit][0] = n;
+        w->nclock[unit] = 1;
+        if (!allows(&r->by[unit], n)) {
+            w->ndays = 0;
+            return (kap_floor_div(begin_s, unit_s[unit]) + 1) * unit_s[unit];
+        }
+    }
+    return end_s;
+}
+
+static int64_t candidate_s(const struct walk *w, int64_t index)
+{
+    int64_t second = 0;
+    for (int unit = KAP_BY_SECOND; unit <= KAP_BY_HOUR; unit++) {
+        second += w->clock[unit][index % w->nclock[unit]] * unit_s[unit];
+        index /= w->nclock[unit];
+    }
+    return w->days[index] * KAP_DAY_S + second;
+}
+
+static void visit_candidates(struct walk *w)
+{
+    const struct kap_numbers *positions = &w->r->by[KAP_BY_POSITION];
+    const int64_t total = w->ndays * w->nclock[KAP_BY_HOUR] * w->nclock[KAP_BY_MINUTE] * w->nclock[KAP_BY_SECOND];
+    for (int64_t i = 0; i < total && w->left > 0 && --*w->steps >= 0; i++) {
+        if (positions->has_any && i == MOST)
+            i = KAP_MAX(i, total - MOST);
+        const int64_t local_s = candidate_s(w, i);
+        if (local_s > w->to_s)
+            return;
+        if (local_s <= w->r->start_s || !allows_place(positions, i, total))
+            continue;
+        w->left--;
+        if (local_s >= w->from_s)
+            w->fn(w->ctx, local_s);
+    }
+}
+
+bool kap_recurrence_each(const struct kap_recurrence *r, int64_t from_s, int64_t to_s, int64_t *steps,
+                         void (*fn)(void *ctx, int64_t local_s), void *ctx)
+{
+    /* The start is the first of COUNT, whether or not the rule has it. */
+    struct walk w = { r, from_s, to_s, r->count ? r->count - 1 : INT64_MAX, .fn = fn, .ctx = ctx };
+    w.steps = steps;
+    if (to_s < from_s || to_s <= r->start_s)
+        return *steps >= 0;
+    const int64_t last = period_at(r, to_s);
+    list_clock(&w);
+    for (int64_t period = period_from(r, r->count ? r->start_s : KAP_MAX(from_s, r->start_s));
+         period <= last && w.left > 0 && *steps >= 0;) {
+        const int64_t next_s = list_candidates(&w, period);
+        visit_candidates(&w);
+        period = period_from(r, next_s);
+    }
+    return *steps >= 0;
+}

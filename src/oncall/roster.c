@@ -1,0 +1,181 @@
+#include "oncall/roster.h"
+
+#include "base/arena.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+enum { OVERLAPPING = 256, QUOTED = 80 };
+
+struct making {
+    struct kap_roster *roster;
+    struct kap_map *people;            /* their names in the roster: the same person has the same pointer */
+    struct kap_map *problems;          /* the index of each text */
+    struct kap_duty open[OVERLAPPING]; /* those that have begun and not ended, in the order of their beginnings */
+    size_t nopen;
+    size_t last; /* the index of the first duty of the latest shift */
+};
+
+static void add_problem(struct making *m, struct kap_str text, int64_t until_ns)
+{
+    struct kap_roster *r = m->roster;
+    size_t *number = kap_map_get(m->problems, text);
+    if (!number) {
+        r->problems = KAP_ARENA_ROOM(r->arena, r->problems, r->nproblems);
+        r->problems[r->nproblems] = (struct kap_roster_problem){ kap_arena_str(r->arena, text), until_ns };
+        number = KAP_ARENA_NEW(r->arena, size_t);
+        *number = r->nproblems++;
+        kap_map_put(m->problems, text, number);
+    }
+    r->problems[*number].until_ns = KAP_MAX(r->problems[*number].until_ns, until_ns);
+}
+
+static void note_crowd(struct making *m, int64_t until_ns)
+{
+    _Static_assert(KAP_ON_CALL_PEOPLE == 16, "the message has the number");
+    add_problem(m, KAP_STR("the calendar has more than 16 people on call at the same time; the others are left out"),
+                until_ns);
+}
+
+/* --- people --- */
+
+static struct kap_str own_name(struct making *m, struct kap_str person)
+{
+    struct kap_roster *r = m->roster;
+    struct kap_str *own = kap_map_get(m->people, person);
+    if (own)
+        return *own;
+    own = KAP_ARENA_NEW(r->arena, struct kap_str);
+    *own = kap_arena_str(r->arena, person);
+    kap_map_put(m->people, person, own);
+    r->people.v = KAP_ARENA_ROOM(r->arena, r->people.v, r->people.n);
+    r->people.v[r->people.n++] = *own;
+    return *own;
+}
+
+static struct kap_people people_of(struct making *m, const struct kap_directory *directory,
+                                   const struct kap_calendar_label *label, int64_t until_ns, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_named named;
+    kap_directory_find(directory, label, &named);
+    const struct kap_people people = { KAP_ARENA_ARRAY(arena, struct kap_str, named.n + 1), named.n };
+    for (size_t i = 0; i < named.n; i++)
+        people.v[i] = own_name(m, named.people[i]);
+    if (named.has_unknown) {
+        kap_buf_addf(&text, "there is no person \"%.*s\": this name in the calendar is left out",
+                     KAP_STR_ARG(kap_utf8_cut(named.unknown, QUOTED)));
+        add_problem(m, kap_buf_str(&text), until_ns);
+    }
+    return people;
+}
+
+/* The people of each label. One whose entries were left out names nobody. */
+static struct kap_people *find_people(struct making *m, const struct kap_calendar *c,
+                                      const struct kap_directory *directory, struct kap_arena *arena)
+{
+    struct kap_people *people = KAP_ARENA_ARRAY(arena, struct kap_people, c->nlabels + 1);
+    int64_t *until_ns = KAP_ARENA_ARRAY(arena, int64_t, c->nlabels + 1);
+    for (size_t i = 0; i < c->n; i++)
+        until_ns[c->v[i].label] = KAP_MAX(until_ns[c->v[i].label], c->v[i].to_ns);
+    for (size_t i = 0; i < c->n; i++) {
+        const size_t label = c->v[i].label;
+        if (!people[label].v)
+            people[label] = people_of(m, directory, &c->labels[label], until_ns[label], arena);
+    }
+    return people;
+}
+
+/* --- shifts --- */
+
+static void open_duty(struct making *m, struct kap_duty duty)
+{
+    for (size_t i = 0; i < m->nopen; i++)
+        if (m->open[i].person.p == duty.person.p && m->open[i].priority == duty.priority) {
+            m->open[i].to_ns = KAP_MAX(m->open[i].to_ns, duty.to_ns);
+            return;
+        }
+    if (m->nopen < OVERLAPPING)
+        m->open[m->nopen++] = duty;
+    else
+        note_crowd(m, duty.to_ns);
+}
+
+/* Returns when the first of the remaining ones ends. */
+static int64_t close_duties(struct making *m, int64_t time_ns)
+{
+    int64_t next_ns = INT64_MAX;
+    size_t n = 0;
+    for (size_t i = 0; i < m->nopen; i++)
+        if (m->open[i].to_ns > time_ns) {
+            next_ns = KAP_MIN(next_ns, m->open[i].to_ns);
+            m->open[n++] = m->open[i];
+        }
+    m->nopen = n;
+    return next_ns;
+}
+
+/* The open duties of the highest priority are a shift. It continues the one before it if that has the same people. */
+static void add_shift(struct making *m, int64_t from_ns, int64_t to_ns)
+{
+    struct kap_roster *r = m->roster;
+    const size_t first = r->n;
+    int highest = 0;
+    for (size_t i = 0; i < m->nopen; i++)
+        highest = KAP_MAX(highest, m->open[i].priority);
+    for (size_t i = 0; i < m->nopen; i++) {
+        if (m->open[i].priority != highest)
+            continue;
+        if (r->n - first == KAP_ON_CALL_PEOPLE) {
+            note_crowd(m, to_ns);
+            break;
+        }
+        KAP_GROW(r->v, r->cap, r->n + 1);
+        r->v[r->n++] = (struct kap_duty){ m->open[i].person, from_ns, to_ns, highest };
+    }
+    const size_t n = r->n - first;
+    bool continues = n == first - m->last;
+    for (size_t i = 0; i < n && continues; i++)
+        continues = r->v[m->last + i].to_ns == from_ns && r->v[m->last + i].person.p == r->v[first + i].person.p;
+    for (size_t i = 0; i < n && continues; i++)
+        r->v[m->last + i].to_ns = to_ns;
+    if (continues)
+        r->n = first;
+    else
+        m->last = first;
+}
+
+static void add_shifts(struct making *m, const struct kap_calendar *c, const struct kap_people *people)
+{
+    size_t next = 0;
+    for (int64_t time_ns = c->n ? c->v[0].from_ns : INT64_MAX; time_ns < INT64_MAX;) {
+        for (; next < c->n && c->v[next].from_ns == time_ns; next++) {
+            const struct kap_calendar_entry *e = &c->v[next];
+            for (size_t i = 0; i < people[e->label].n; i++)
+                open_duty(m,
+                          (struct kap_duty){ people[e->label].v[i], time_ns, e->to_ns, c->labels[e->label].priority });
+        }
+        const int64_t ends_ns = close_duties(m, time_ns), begins_ns = next < c->n ? c->v[next].from_ns : INT64_MAX;
+        add_shift(m, time_ns, KAP_MIN(ends_ns, begins_ns));
+        time_ns = KAP_MIN(ends_ns, begins_ns);
+    }
+}
+
+struct kap_roster *kap_roster_new(const struct kap_calendar *calendar, const struct kap_directory *directory)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct making m = { .roster = KAP_NEW(struct kap_roster), .people = kap_map_new(), .problems = kap_map_new() };
+    m.roster->arena = kap_arena_new_small();
+    add_shifts(&m, calendar, find_people(&m, calendar, directory, arena));
+    kap_map_free(m.people);
+    kap_map_free(m.problems);
+    return m.roster;
+}
+
+void kap_roster_free(struct kap_roster *r)
+{
+    if (!r)
+        return;
+    kap_free(r->v);
+    kap_arena_free(r->arena);
+    kap_free(r);
+}

@@ -1,0 +1,193 @@
+/* Who is on call at a certain time. All days and minutes are those of the clocks in the schedule's zone. */
+#include "oncall/schedule.h"
+
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+
+enum { DAY_S = 86400, WEEK = 7, THURSDAY = 4 /* 1970-01-01 */ };
+
+int64_t kap_local_instant(const struct kap_tz *tz, int64_t local_s)
+{
+    const int64_t before_s = kap_tz_ahead_s(tz, (local_s - DAY_S) * KAP_S);
+    const int64_t after_s = kap_tz_ahead_s(tz, (local_s + DAY_S) * KAP_S);
+    const int64_t first_s = local_s - KAP_MAX(before_s, after_s), last_s = local_s - KAP_MIN(before_s, after_s);
+    const int64_t possible[] = { first_s, last_s };
+    for (size_t i = 0; i < KAP_COUNT(possible); i++)
+        if (kap_tz_ahead_s(tz, possible[i] * KAP_S) + possible[i] == local_s)
+            return possible[i] * KAP_S;
+    int64_t low_s = first_s, high_s = last_s; /* clocks skip this time: they do so between the two */
+    while (low_s < high_s) {
+        const int64_t middle_s = low_s + (high_s - low_s) / 2;
+        if (kap_tz_ahead_s(tz, middle_s * KAP_S) == after_s)
+            high_s = middle_s;
+        else
+            low_s = middle_s + 1;
+    }
+    return high_s * KAP_S;
+}
+
+static int64_t day_of(const struct kap_schedule *s, int64_t time_ns)
+{
+    const int64_t local_s = time_ns / KAP_S + kap_tz_ahead_s(s->tz, time_ns);
+    return local_s >= 0 ? local_s / DAY_S : -((-local_s + DAY_S - 1) / DAY_S);
+}
+
+static int64_t instant(const struct kap_schedule *s, int64_t day, int minute)
+{
+    return kap_local_instant(s->tz, day * DAY_S + minute * 60);
+}
+
+static bool has_day(const struct kap_window *w, int64_t day)
+{
+    return w->days >> (((day + THURSDAY) % WEEK + WEEK) % WEEK) & 1;
+}
+
+/* How often this change has happened from the day `first` up to that time. */
+static int64_t count_changes(const struct kap_schedule *s, const struct kap_window *change, int64_t first,
+                             int64_t time_ns)
+{
+    int64_t last = day_of(s, time_ns);
+    while (last >= first && instant(s, last, change->from_minute) > time_ns)
+        last--;
+    const int64_t weeks = (last - first + 1) / WEEK;
+    int64_t n = weeks * __builtin_popcount(change->days);
+    for (int64_t day = first + weeks * WEEK; day <= last; day++)
+        n += has_day(change, day);
+    return n;
+}
+
+/* The first person begins with the first change of the first day, or with that day if it has none. -1: the rotation does
+ * not apply then. */
+static int64_t person_at(const struct kap_schedule *s, const struct kap_rotation *r, int64_t time_ns)
+{
+    bool applies = r->nhours == 0, begins_with_change = false;
+    int64_t changes = 0;
+    for (size_t i = 0; i < r->nhours && !applies; i++)
+        applies = kap_window_holds(&r->hours[i], s->tz, time_ns);
+    if (!applies || time_ns < instant(s, r->from_day, 0))
+        return -1;
+    for (size_t i = 0; i < r->nchanges; i++) {
+        changes += count_changes(s, &r->changes[i], r->from_day, time_ns);
+        begins_with_change |= has_day(&r->changes[i], r->from_day);
+    }
+    changes -= begins_with_change;
+    return changes < 0 ? -1 : changes / r->every % (int64_t)r->people.n;
+}
+
+static size_t of_duties(struct kap_duties d, int64_t time_ns, bool last_only, struct kap_str *ret)
+{
+    int highest = 0;
+    size_t n = 0;
+    for (size_t i = 0; i < d.n; i++) {
+        const struct kap_duty *one = &d.v[i];
+        if (time_ns < one->from_ns || time_ns >= one->to_ns || (n > 0 && one->priority < highest))
+            continue;
+        if (last_only || one->priority > highest)
+            n = 0;
+        highest = one->priority;
+        bool is_known = false;
+        for (size_t k = 0; k < n; k++)
+            is_known |= kap_str_eq(ret[k], one->person);
+        if (!is_known && n < KAP_ON_CALL_PEOPLE)
+            ret[n++] = one->person;
+    }
+    return n;
+}
+
+/* The duties of a calendar's first shift that has not ended at that time. */
+static struct kap_duties shift_at(struct kap_duties calendar, int64_t time_ns)
+{
+    size_t low = 0, high = calendar.n;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (calendar.v[middle].to_ns <= time_ns)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    while (high < calendar.n && calendar.v[high].to_ns == calendar.v[low].to_ns)
+        high++;
+    return high > low ? (struct kap_duties){ calendar.v + low, high - low } : (struct kap_duties){ 0 };
+}
+
+size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
+                       int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
+{
+    size_t n = of_duties(overrides, time_ns, true, ret);
+    if (n == 0)
+        n = of_duties(shift_at(calendar, time_ns), time_ns, false, ret);
+    for (size_t i = s->nrotations; n == 0 && i-- > 0;) {
+        const int64_t person = person_at(s, &s->rotations[i], time_ns);
+        if (person >= 0)
+            ret[n++] = s->rotations[i].people.v[person];
+    }
+    return n;
+}
+
+static void earlier(int64_t *next_ns, int64_t at_ns, int64_t after_ns)
+{
+    if (at_ns > after_ns && at_ns < *next_ns)
+        *next_ns = at_ns;
+}
+
+static void next_of_duties(struct kap_duties d, int64_t time_ns, int64_t *next_ns)
+{
+    for (size_t i = 0; i < d.n; i++) {
+        earlier(next_ns, d.v[i].from_ns, time_ns);
+        earlier(next_ns, d.v[i].to_ns, time_ns);
+    }
+}
+
+static void next_of_rotation(const struct kap_schedule *s, const struct kap_rotation *r, int64_t time_ns,
+                             int64_t *next_ns)
+{
+    const int64_t today = KAP_MAX(day_of(s, time_ns), r->from_day);
+    earlier(next_ns, instant(s, r->from_day, 0), time_ns);
+    for (int64_t day = today; day <= today + WEEK && instant(s, day, 0) < *next_ns; day++) {
+        for (size_t i = 0; i < r->nchanges; i++)
+            if (has_day(&r->changes[i], day))
+                earlier(next_ns, instant(s, day, r->changes[i].from_minute), time_ns);
+        for (size_t i = 0; i < r->nhours; i++) {
+            earlier(next_ns, instant(s, day, r->hours[i].from_minute), time_ns);
+            earlier(next_ns, instant(s, day, r->hours[i].to_minute), time_ns);
+        }
+    }
+}
+
+int64_t kap_schedule_next_change(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
+                                 int64_t time_ns)
+{
+    int64_t next_ns = INT64_MAX;
+    next_of_duties(overrides, time_ns, &next_ns);
+    next_of_duties(shift_at(calendar, time_ns), time_ns, &next_ns);
+    for (size_t i = 0; i < s->nrotations; i++)
+        next_of_rotation(s, &s->rotations[i], time_ns, &next_ns);
+    return next_ns;
+}
+
+static bool has_same_people(const struct kap_shift *a, const struct kap_shift *b)
+{
+    bool same = a->n == b->n;
+    for (size_t i = 0; same && i < a->n; i++)
+        same = kap_str_eq(a->people[i], b->people[i]);
+    return same;
+}
+
+void kap_schedule_each_shift(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
+                             int64_t from_ns, int64_t to_ns, void (*fn)(void *ctx, const struct kap_shift *shift),
+                             void *ctx)
+{
+    struct kap_shift now = { .from_ns = from_ns };
+    now.n = kap_schedule_at(s, calendar, overrides, from_ns, now.people);
+    while (now.from_ns < to_ns) {
+        struct kap_shift next = { .from_ns = now.from_ns };
+        do {
+            next.from_ns = kap_schedule_next_change(s, calendar, overrides, next.from_ns);
+            next.n = next.from_ns < to_ns ? kap_schedule_at(s, calendar, overrides, next.from_ns, next.people) : 0;
+        } while (next.from_ns < to_ns && has_same_people(&now, &next));
+        now.to_ns = KAP_MIN(next.from_ns, to_ns);
+        fn(ctx, &now);
+        now = next;
+    }
+}

@@ -1,0 +1,320 @@
+/* Schedules as JSON and as calendars, and what is wrong with them. */
+#include "oncall/impl.h"
+
+#include "oncall/feed.h"
+#include "oncall/read.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+
+#define CHECKED_NS (30 * 24 * KAP_HOUR)
+enum { PROBLEMS = 20 };
+
+static void people_json(struct kap_json *j, const char *key, const struct kap_str *v, size_t n)
+{
+    kap_json_key(j, key);
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++)
+        kap_json_str(j, v[i]);
+    kap_json_array_end(j);
+}
+
+/* ---- what is wrong ---- */
+
+struct problems {
+    const struct kap_oncall *o;
+    const struct plan *plan;
+    struct kap_json *j;
+    struct kap_map *seen;
+    size_t n;
+};
+
+static void add_problem(struct problems *p, struct kap_str text)
+{
+    if (p->n++ < PROBLEMS)
+        kap_json_str(p->j, text);
+}
+
+/* "2027-01-04 09:00", by the clocks of the schedule's zone. */
+static void add_local(struct kap_buf *b, const struct kap_schedule *s, int64_t time_ns)
+{
+    kap_time_format(b, time_ns + kap_tz_ahead_s(s->tz, time_ns) * KAP_S, KAP_STR("2006-01-02 15:04"));
+}
+
+static void if_gap(void *ctx, const struct kap_shift *shift)
+{
+    struct problems *p = ctx;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    if (shift->n)
+        return;
+    kap_buf_adds(&b, "nobody is on call from ");
+    add_local(&b, p->plan->schedule, shift->from_ns);
+    kap_buf_adds(&b, " to ");
+    add_local(&b, p->plan->schedule, shift->to_ns);
+    add_problem(p, kap_buf_str(&b));
+}
+
+static void if_unknown(void *ctx, struct kap_str person)
+{
+    struct problems *p = ctx;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    if (oncall_person(p->o, person) || kap_map_put(p->seen, person, ctx))
+        return;
+    kap_buf_addf(&b, "there is no person \"%.*s\"", KAP_STR_ARG(person));
+    add_problem(p, kap_buf_str(&b));
+}
+
+static void add_unknown_schedules(struct problems *p)
+{
+    for (size_t i = 0; i < p->plan->schedule->nsteps; i++) {
+        const struct kap_step *step = &p->plan->schedule->steps[i];
+        KAP_AUTO_BUF struct kap_buf b = { 0 };
+        if (step->who != KAP_STEP_SCHEDULE || kap_map_get(p->o->schedules, step->schedule))
+            continue;
+        kap_buf_addf(&b, "step %zu: there is no schedule \"%.*s\"", i + 1, KAP_STR_ARG(step->schedule));
+        add_problem(p, kap_buf_str(&b));
+    }
+}
+
+static void add_calendar_problems(struct problems *p, int64_t now_ns)
+{
+    const struct kap_calendar *calendar = p->plan->calendar;
+    const struct kap_roster *roster = oncall_roster_of(p->plan);
+    for (size_t i = 0; calendar && i < calendar->nproblems; i++)
+        add_problem(p, calendar->problems[i]);
+    for (size_t i = 0; i < roster->nproblems; i++)
+        if (roster->problems[i].until_ns > now_ns)
+            add_problem(p, roster->problems[i].text);
+}
+
+static void problems_json(const struct kap_oncall *o, const struct plan *plan, struct kap_duties overrides,
+                          int64_t now_ns, struct kap_json *j)
+{
+    struct problems p = { o, plan, j, kap_map_new(), 0 };
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_json_key(j, "problems");
+    kap_json_array(j);
+    for (size_t i = 0; i < json_array_size(plan->problems); i++)
+        add_problem(&p, kap_on_call_text(json_array_get(plan->problems, i)));
+    if (plan->problem) {
+        kap_buf_addf(&b, "the calendar cannot be read: %s", plan->problem);
+        add_problem(&p, kap_buf_str(&b));
+    }
+    add_calendar_problems(&p, now_ns);
+    oncall_everybody(plan, if_unknown, &p);
+    for (size_t i = 0; i < overrides.n; i++)
+        if (overrides.v[i].to_ns > now_ns)
+            if_unknown(&p, overrides.v[i].person);
+    add_unknown_schedules(&p);
+    /* The gaps are last: they may be many, and the problems above are often their cause. */
+    kap_schedule_each_shift(plan->schedule, oncall_calendar_of(plan), overrides, now_ns, now_ns + CHECKED_NS, if_gap,
+                            &p);
+    kap_json_array_end(j);
+    kap_map_free(p.seen);
+}
+
+void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, struct kap_json *j)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    kap_lock(&o->lock);
+    const struct plan *p = kap_map_get(o->schedules, schedule);
+    const bool is_read = p && (p->schedule->calendar.n == 0 || p->calendar || p->problem);
+    if (is_read)
+        problems_json(o, p, oncall_overrides_of(o, schedule, arena), kap_clock_wall(o->opts.clock), j);
+    kap_unlock(&o->lock);
+}
+
+/* ---- lists ---- */
+
+static void overrides_json(const struct kap_oncall *o, struct kap_str schedule, int64_t now_ns, struct kap_json *j)
+{
+    void *p;
+    kap_json_key(j, "overrides");
+    kap_json_array(j);
+    for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);) {
+        const struct override *v = p;
+        if (!kap_str_eq(v->schedule, schedule) || v->duty.to_ns <= now_ns)
+            continue;
+        kap_json_object(j);
+        kap_json_member_str(j, "id", v->id);
+        kap_json_member_str(j, "person", v->duty.person);
+        kap_json_member_time(j, "from", v->duty.from_ns);
+        kap_json_member_time(j, "to", v->duty.to_ns);
+        kap_json_member_str(j, "by", v->by);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void steps_json(const struct kap_schedule *s, struct kap_json *j)
+{
+    static const char *const names[] = { [KAP_STEP_ON_CALL] = "on-call",
+                                         [KAP_STEP_NEXT] = "next",
+                                         [KAP_STEP_EVERYBODY] = "everybody",
+                                         [KAP_STEP_PEOPLE] = "people",
+                                         [KAP_STEP_SCHEDULE] = "schedule" };
+    kap_json_key(j, "steps");
+    kap_json_array(j);
+    for (size_t i = 0; i < s->nsteps; i++) {
+        const struct kap_step *step = &s->steps[i];
+        kap_json_object(j);
+        kap_json_member_cstr(j, "notify", names[step->who]);
+        if (step->who == KAP_STEP_SCHEDULE)
+            people_json(j, "names", &step->schedule, 1);
+        else
+            people_json(j, "names", step->people.v, step->people.n);
+        kap_json_member_f64(j, "after-seconds", (double)step->after_ns / KAP_S);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void schedule_json(const struct kap_oncall *o, const struct plan *p, int64_t now_ns, struct kap_json *j)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_duties overrides = oncall_overrides_of(o, p->schedule->id, arena);
+    struct kap_str people[KAP_ON_CALL_PEOPLE];
+    int64_t from_ns = 0;
+    kap_json_object(j);
+    kap_json_member_str(j, "id", p->schedule->id);
+    kap_json_member_str(j, "zone", p->schedule->zone.n ? p->schedule->zone : KAP_STR("UTC"));
+    size_t n = kap_schedule_at(p->schedule, oncall_calendar_of(p), overrides, now_ns, people);
+    people_json(j, "on-call", people, n);
+    n = oncall_next(p, overrides, now_ns, &from_ns, people);
+    people_json(j, "next", people, n);
+    if (n)
+        kap_json_member_time(j, "until", from_ns);
+    steps_json(p->schedule, j);
+    overrides_json(o, p->schedule->id, now_ns, j);
+    problems_json(o, p, overrides, now_ns, j);
+    kap_json_object_end(j);
+}
+
+static void person_json(const struct person *p, struct kap_json *j)
+{
+    kap_json_object(j);
+    kap_json_member_str(j, "id", p->id);
+    kap_json_key(j, "contacts");
+    kap_json_array(j);
+    for (size_t i = 0; i < p->n; i++)
+        kap_json_str(j, p->contacts[i].id);
+    kap_json_array_end(j);
+    kap_json_key(j, "problems");
+    kap_json_array(j);
+    for (size_t i = 0; i < json_array_size(p->problems); i++)
+        kap_json_str(j, kap_on_call_text(json_array_get(p->problems, i)));
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}
+
+struct handlers {
+    struct kap_arena *arena;
+    struct kap_str (*v)[2]; /* topic and ID */
+    size_t n;
+};
+
+static void note_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
+{
+    struct handlers *all = ctx;
+    if (strcmp(kind, "oncall") != 0)
+        return;
+    all->v = KAP_ARENA_ROOM(all->arena, all->v, all->n);
+    all->v[all->n][0] = kap_arena_str(all->arena, topic);
+    all->v[all->n++][1] = kap_arena_str(all->arena, id);
+}
+
+/* Handlers that name no schedule. Without the lock, which stands below that of the topics. */
+static void handlers_json(struct kap_oncall *o, struct kap_json *j)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct handlers all = { .arena = arena };
+    kap_topics_each_handler(o->opts.topics, note_handler, &all);
+    kap_json_key(j, "problems");
+    kap_json_array(j);
+    for (size_t i = 0; i < all.n; i++) {
+        struct kap_handler *h = kap_topics_handler(o->opts.topics, all.v[i][0], all.v[i][1]);
+        const struct kap_str *schedule = h && h->type->escalates ? h->options : NULL;
+        kap_lock(&o->lock);
+        const bool is_missing = schedule && !kap_map_get(o->schedules, *schedule);
+        kap_unlock(&o->lock);
+        if (is_missing)
+            kap_json_cstr(j, kap_arena_printf(arena, "handler %.*s of topic %.*s: there is no schedule \"%.*s\"",
+                                              KAP_STR_ARG(h->id), KAP_STR_ARG(all.v[i][0]), KAP_STR_ARG(*schedule)));
+        kap_handler_unref(h);
+    }
+    kap_json_array_end(j);
+}
+
+void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
+{
+    const int64_t now_ns = kap_clock_wall(o->opts.clock);
+    void *v;
+    kap_lock(&o->lock);
+    kap_json_object(j);
+    kap_json_key(j, "people");
+    kap_json_array(j);
+    for (size_t i = 0; kap_map_next(o->people, &i, NULL, &v);)
+        person_json(v, j);
+    kap_json_array_end(j);
+    kap_json_key(j, "schedules");
+    kap_json_array(j);
+    for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &v);)
+        schedule_json(o, v, now_ns, j);
+    kap_json_array_end(j);
+    kap_unlock(&o->lock);
+    handlers_json(o, j);
+    kap_json_object_end(j);
+}
+
+/* ---- shifts ---- */
+
+static void shift_json(void *ctx, const struct kap_shift *s)
+{
+    struct kap_json *j = ctx;
+    kap_json_object(j);
+    kap_json_member_time(j, "from", s->from_ns);
+    kap_json_member_time(j, "to", s->to_ns);
+    people_json(j, "people", s->people, s->n);
+    kap_json_object_end(j);
+}
+
+static enum kap_status each_shift(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                                  void (*fn)(void *ctx, const struct kap_shift *s), void *ctx, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_calendar *beyond;
+    KAP_TRY(oncall_calendar_between(o, schedule, from_ns, to_ns, &beyond, err));
+    kap_lock(&o->lock);
+    const struct plan *p = kap_map_get(o->schedules, schedule);
+    struct kap_roster *roster = p && beyond ? kap_roster_new(beyond, oncall_directory(o)) : NULL;
+    if (p)
+        kap_schedule_each_shift(p->schedule,
+                                roster ? (struct kap_duties){ roster->v, roster->n } : oncall_calendar_of(p),
+                                oncall_overrides_of(o, schedule, arena), from_ns, to_ns, fn, ctx);
+    kap_unlock(&o->lock);
+    kap_roster_free(roster);
+    kap_calendar_free(beyond);
+    return p ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(schedule));
+}
+
+enum kap_status kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                                       struct kap_json *j, struct kap_error *err)
+{
+    kap_json_key(j, "shifts");
+    kap_json_array(j);
+    const enum kap_status st = each_shift(o, schedule, from_ns, to_ns, shift_json, j, err);
+    kap_json_array_end(j);
+    return st;
+}
+
+enum kap_status kap_oncall_calendar(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out,
+                                    struct kap_error *err)
+{
+    if (!kap_id_valid(schedule))
+        return kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(schedule));
+    struct kap_feed feed = kap_feed_begin(out, schedule, kap_clock_wall(o->opts.clock));
+    KAP_TRY(each_shift(o, schedule, feed.from_ns, feed.to_ns, kap_feed_add, &feed, err));
+    kap_feed_end(&feed);
+    return KAP_OK;
+}

@@ -1,0 +1,49 @@
+#include "oncall/source.h"
+
+#include "base/mem.h"
+#include "base/url.h"
+#include "config/config.h"
+
+/* What precedes "://". Empty: it is a path. */
+static struct kap_str scheme_of(struct kap_str calendar)
+{
+    const struct kap_str s = kap_str_trim(calendar);
+    const char *end = s.n ? memmem(s.p, s.n, "://", 3) : NULL;
+    return end && s.p[0] != '/' ? kap_strn(s.p, (size_t)(end - s.p)) : KAP_STR("");
+}
+
+static bool is_webcal(struct kap_str scheme)
+{
+    return kap_str_is_nocase(scheme, "webcal") || kap_str_is_nocase(scheme, "webcals");
+}
+
+bool oncall_is_url(struct kap_str calendar)
+{
+    const struct kap_str scheme = scheme_of(calendar);
+    return kap_str_is_nocase(scheme, "http") || kap_str_is_nocase(scheme, "https") || is_webcal(scheme);
+}
+
+enum kap_status kap_calendar_source_check(struct kap_str calendar, struct kap_error *err)
+{
+    struct kap_url url;
+    if (oncall_is_url(calendar))
+        return kap_url_parse(calendar, &url, err);
+    if (scheme_of(calendar).n)
+        return kap_fail(err, KAP_EINVAL, "must begin with https://, http:// or webcal://, or be the path of a file");
+    return KAP_OK;
+}
+
+void kap_calendar_source_url(struct kap_str calendar, struct kap_buf *out)
+{
+    const struct kap_str s = kap_str_trim(calendar), scheme = scheme_of(calendar);
+    kap_buf_add(out, is_webcal(scheme) ? KAP_STR("https") : scheme);
+    kap_buf_addn(out, s.p + scheme.n, s.n - scheme.n);
+}
+
+void kap_calendar_source_hide(struct kap_str calendar, struct kap_buf *out)
+{
+    struct kap_url url;
+    if (kap_url_parse(calendar, &url, NULL) == KAP_OK)
+        kap_buf_addf(out, "%.*s://%.*s%.*s/", KAP_STR_ARG(url.scheme), KAP_STR_ARG(url.host), KAP_STR_ARG(url.port));
+    kap_buf_adds(out, KAP_CONFIG_HIDDEN);
+}

@@ -1,0 +1,239 @@
+#include "oncall/zones.h"
+
+#include "oncall/recurrence.h"
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+#include <unicode/ucal.h>
+#include <unicode/ustring.h>
+
+enum { CHANGES = 5000, NAMES = 1000, NAME_BYTES = 128 };
+
+struct change {
+    int64_t at_s, before_s, after_s; /* the offsets from UTC */
+};
+
+struct kap_zone {
+    const struct kap_tz *tz; /* of the system; it counts if there are no changes */
+    struct change *changes;  /* in their order */
+    size_t n;
+};
+
+struct named {
+    struct kap_zone zone;
+    struct kap_tz *own;
+    bool is_known;
+};
+
+struct kap_zones {
+    struct kap_arena *arena;
+    struct kap_map *definitions, *named;
+    struct kap_zone of_schedule;
+    int64_t to_s, *steps;
+};
+
+/* --- offsets --- */
+
+int64_t kap_instant_ns(int64_t instant_s)
+{
+    const int64_t most_s = INT64_C(9200000000);
+    return KAP_MAX(KAP_MIN(instant_s, most_s), -most_s) * KAP_S;
+}
+
+static int64_t ahead_s(const struct kap_zone *zone, int64_t instant_s)
+{
+    if (!zone || zone->n == 0)
+        return kap_tz_ahead_s(zone ? zone->tz : NULL, kap_instant_ns(instant_s));
+    size_t low = 0, high = zone->n;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (zone->changes[middle].at_s <= instant_s)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low ? zone->changes[low - 1].after_s : zone->changes[0].before_s;
+}
+
+int64_t kap_zone_local_s(const struct kap_zone *zone, int64_t instant_s)
+{
+    return instant_s + ahead_s(zone, instant_s);
+}
+
+int64_t kap_zone_instant_s(const struct kap_zone *zone, int64_t local_s)
+{
+    const int64_t before_s = ahead_s(zone, local_s - KAP_DAY_S), after_s = ahead_s(zone, local_s + KAP_DAY_S);
+    const bool is_after = before_s != after_s && ahead_s(zone, local_s - before_s) != before_s &&
+                          ahead_s(zone, local_s - after_s) == after_s;
+    return local_s - (is_after ? after_s : before_s);
+}
+
+/* --- VTIMEZONE --- */
+
+struct observance { /* STANDARD or DAYLIGHT */
+    struct kap_zones *z;
+    struct kap_zone *zone;
+    int64_t before_s, after_s;
+};
+
+/* "+0100", "-093015" */
+static bool read_offset(struct kap_str s, int64_t *ret_s)
+{
+    int64_t n;
+    if ((s.n != 5 && s.n != 7) || (s.p[0] != '+' && s.p[0] != '-') || s.p[1] < '0' ||
+        !kap_str_to_i64(kap_strn(s.p + 1, s.n - 1), &n))
+        return false;
+    n *= s.n == 5 ? 100 : 1;
+    *ret_s = (n / 10000 * 3600 + n / 100 % 100 * 60 + n % 100) * (s.p[0] == '-' ? -1 : 1);
+    return n < 240000;
+}
+
+static void add_change(void *ctx, int64_t local_s)
+{
+    const struct observance *o = ctx;
+    struct kap_zone *zone = o->zone;
+    if (zone->n == CHANGES)
+        return;
+    zone->changes = KAP_ARENA_ROOM(o->z->arena, zone->changes, zone->n);
+    zone->changes[zone->n++] = (struct change){ local_s - o->before_s, o->before_s, o->after_s };
+}
+
+static int64_t local_before_s(const struct observance *o, struct kap_ical_time t)
+{
+    return t.local_s + (t.is_utc ? o->before_s : 0);
+}
+
+/* Exchange begins its rules in the year 1601. Their changes before 1970 are left out. */
+static bool follow_rule(struct observance *o, struct kap_str text, struct kap_ical_time start)
+{
+    struct kap_recurrence rule;
+    if (kap_recurrence_parse(text, start, &rule, NULL) != KAP_OK)
+        return false;
+    const int64_t until_s = local_before_s(o, rule.until) + (rule.until.is_date ? KAP_DAY_S - 1 : 0);
+    return kap_recurrence_each(&rule, 0, rule.has_until ? KAP_MIN(until_s, o->z->to_s) : o->z->to_s, o->z->steps,
+                               add_change, o);
+}
+
+static bool read_observance(struct kap_zones *z, const struct kap_ical_component *c, struct kap_zone *zone)
+{
+    struct observance o = { .z = z, .zone = zone };
+    struct kap_ical_time start, t;
+    if (!kap_ical_time(kap_ical_value(c, "DTSTART"), &start) ||
+        !read_offset(kap_ical_value(c, "TZOFFSETFROM"), &o.before_s) ||
+        !read_offset(kap_ical_value(c, "TZOFFSETTO"), &o.after_s))
+        return false;
+    add_change(&o, local_before_s(&o, start));
+    for (const struct kap_ical_property *p = c->properties; p; p = p->next) {
+        if (kap_str_is_nocase(p->name, "RRULE") && !follow_rule(&o, p->value, start))
+            return false;
+        for (struct kap_str list = p->value; list.n && kap_str_is_nocase(p->name, "RDATE");) {
+            if (!kap_ical_time(kap_str_item(&list), &t))
+                return false;
+            add_change(&o, local_before_s(&o, t));
+        }
+    }
+    return true;
+}
+
+static int by_time(const void *left, const void *right)
+{
+    const struct change *a = left, *b = right;
+    return (a->at_s > b->at_s) - (a->at_s < b->at_s);
+}
+
+static bool use_definition(struct kap_zones *z, struct kap_str name, struct named *ret)
+{
+    const struct kap_ical_component *definition = kap_map_get(z->definitions, name);
+    struct kap_zone zone = { 0 };
+    for (const struct kap_ical_component *c = definition ? definition->children : NULL; c; c = c->next)
+        if (!read_observance(z, c, &zone))
+            return false;
+    if (zone.n == 0 || zone.n == CHANGES)
+        return false;
+    qsort(zone.changes, zone.n, sizeof *zone.changes, by_time);
+    ret->zone = zone;
+    return true;
+}
+
+/* --- names --- */
+
+static bool use_system(struct kap_str name, struct named *ret)
+{
+    if (name.n == 0 || kap_tz_new(name, &ret->own, NULL) != KAP_OK)
+        return false;
+    ret->zone.tz = ret->own;
+    return true;
+}
+
+/* "W. Europe Standard Time". ICU has the table of the Unicode CLDR for these names. */
+static bool use_windows_name(struct kap_str name, struct named *ret)
+{
+    UChar windows[NAME_BYTES], id[NAME_BYTES];
+    char text[NAME_BYTES];
+    UErrorCode status = U_ZERO_ERROR;
+    int32_t n = 0;
+    u_strFromUTF8(windows, NAME_BYTES, &n, name.p, (int32_t)name.n, &status);
+    n = ucal_getTimeZoneIDForWindowsID(windows, n, NULL, id, NAME_BYTES, &status);
+    u_strToUTF8(text, NAME_BYTES, &n, id, n, &status);
+    return U_SUCCESS(status) && use_system(kap_strn(text, (size_t)n), ret);
+}
+
+/* "/mozilla.org/20070129_1/Europe/Berlin" */
+static bool use_end_of_path(struct kap_str name, struct named *ret)
+{
+    for (size_t i = 0; i < name.n && name.p[0] == '/'; i++)
+        if (name.p[i] == '/' && use_system(kap_strn(name.p + i + 1, name.n - i - 1), ret))
+            return true;
+    return false;
+}
+
+/* For a name like "Europe/Berlin" the system counts, because calendars often define only some years of such a zone. For
+ * other names the calendar counts: its "EST" may have summer time. */
+static bool resolve(struct kap_zones *z, struct kap_str name, struct named *ret)
+{
+    if (name.n >= NAME_BYTES)
+        return use_definition(z, name, ret);
+    return (memchr(name.p, '/', name.n) && use_system(name, ret)) || use_definition(z, name, ret) ||
+           use_system(name, ret) || use_windows_name(name, ret) || use_end_of_path(name, ret);
+}
+
+const struct kap_zone *kap_zones_find(struct kap_zones *z, struct kap_str name)
+{
+    struct named *found = kap_map_get(z->named, name);
+    if (!found && kap_map_len(z->named) < NAMES) {
+        found = KAP_ARENA_NEW(z->arena, struct named);
+        found->is_known = resolve(z, name, found);
+        kap_map_put(z->named, name, found);
+    }
+    return found && found->is_known ? &found->zone : NULL;
+}
+
+const struct kap_zone *kap_zones_of_schedule(const struct kap_zones *z)
+{
+    return &z->of_schedule;
+}
+
+struct kap_zones *kap_zones_new(const struct kap_ical_component *calendars, const struct kap_tz *of_schedule,
+                                int64_t to_s, int64_t *steps)
+{
+    struct kap_arena *arena = kap_arena_new_small();
+    struct kap_zones *z = KAP_ARENA_NEW(arena, struct kap_zones);
+    *z = (struct kap_zones){ arena, kap_map_new(), kap_map_new(), { .tz = of_schedule }, .to_s = to_s };
+    z->steps = steps;
+    for (; calendars; calendars = calendars->next)
+        for (struct kap_ical_component *c = calendars->children; c; c = c->next)
+            if (kap_str_is_nocase(c->name, "VTIMEZONE"))
+                kap_map_put(z->definitions, kap_ical_text(kap_ical_value(c, "TZID"), arena), c);
+    return z;
+}
+
+void kap_zones_free(struct kap_zones *z)
+{
+    void *named;
+    for (size_t i = 0; kap_map_next(z->named, &i, NULL, &named);)
+        kap_tz_free(((struct named *)named)->own);
+    kap_map_free(z->named);
+    kap_map_free(z->definitions);
+    kap_arena_free(z->arena);
+}

@@ -1,0 +1,136 @@
+/* Whom the entries of a calendar put on call. */
+#include "seeded.h"
+
+#include "oncall/roster.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+static struct kap_directory *team(void)
+{
+    static const char *const ids[] = { "ann", "ben", "db", "jörg", "Eva", "eva" };
+    struct kap_directory *d = kap_directory_new();
+    for (size_t i = 0; i < KAP_COUNT(ids); i++)
+        kap_directory_add(d, kap_str(ids[i]), kap_str(ids[i]), KAP_NAME_ID);
+    kap_directory_add(d, KAP_STR("Miller, Ann"), KAP_STR("ann"), KAP_NAME_GIVEN);
+    kap_directory_add(d, KAP_STR("Ann Miller"), KAP_STR("ann"), KAP_NAME_GIVEN);
+    kap_directory_add(d, KAP_STR("ben@example.org"), KAP_STR("ben"), KAP_NAME_OF_CONTACT);
+    kap_directory_add(d, KAP_STR("team@example.org"), KAP_STR("ann"), KAP_NAME_OF_CONTACT);
+    kap_directory_add(d, KAP_STR("team@example.org"), KAP_STR("ben"), KAP_NAME_OF_CONTACT);
+    return d;
+}
+
+/* The people of an entry with these lines, and after a '?' the name that is reported. */
+static void check(const struct kap_directory *d, const char *lines, const char *wanted)
+{
+    KAP_AUTO_BUF struct kap_buf got = { 0 };
+    KAP_AUTO_FREE char *text = kap_asprintf(
+        "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART:19700101\n%s\nEND:VEVENT\nEND:VCALENDAR", lines);
+    struct kap_calendar *c;
+    struct kap_error err;
+    struct kap_named named;
+    OK(kap_calendar_read(kap_str(text), NULL, 0, KAP_HOUR, &c, &err), &err);
+    struct kap_roster *r = kap_roster_new(c, d);
+    for (size_t i = 0; i < r->n; i++)
+        kap_buf_addf(&got, "%s%.*s", i ? " " : "", KAP_STR_ARG(r->v[i].person));
+    kap_directory_find(d, &c->labels[0], &named);
+    assert_int_equal(r->nproblems, named.has_unknown);
+    if (named.has_unknown)
+        kap_buf_addf(&got, "?%.*s", KAP_STR_ARG(named.unknown));
+    STR_EQ(kap_buf_str(&got), wanted);
+    kap_roster_free(r);
+    kap_calendar_free(c);
+}
+
+TEST(titles_and_attendees)
+{
+    static const char *const cases[][2] = {
+        { "SUMMARY:Ben\\, ann", "ben ann" },
+        { "SUMMARY:ANN  MILLER & JÖRG", "ann jörg" },
+        { "SUMMARY:Miller\\, Ann", "ann" },
+        { "SUMMARY:Eva", "Eva" },
+        { "SUMMARY:[L1] Ben@Example.org", "ben" },
+        { "SUMMARY:On Call - Ann Miller - db", "ann" },
+        { "SUMMARY:On Call - Benjamin Kim - db\nATTENDEE:ben@example.org", "ben" },
+        { "SUMMARY:On Call - Kim Lee - db\nATTENDEE:kim@example.org", "?Kim Lee" },
+        { "SUMMARY:Ann Miller (user) is on call for schedule: db.", "ann" },
+        { "SUMMARY:On call: ann", "ann" },
+        { "SUMMARY:Primary (ben)", "ben" },
+        { "SUMMARY:ann\nATTENDEE:mailto:ben@example.org", "ann" },
+        { "SUMMARY:Duty\nATTENDEE;CN=Ann "
+          "Miller:MAILTO:am@example.org\nATTENDEE;PARTSTAT=DECLINED:mailto:ben@example.org",
+          "ann" },
+        { "SUMMARY:ann\\, benn", "ann?benn" },
+        { "SUMMARY:team@example.org", "?team@example.org" },
+        { "SUMMARY:Release freeze", "?Release freeze" },
+        { "SUMMARY:Holiday", "?Holiday" },
+        { "SUMMARY:Lunch with ann", "?Lunch with ann" },
+        { "UID:1", "?" },
+    };
+    struct kap_directory *d = team();
+    for (size_t i = 0; i < KAP_COUNT(cases); i++)
+        check(d, cases[i][0], cases[i][1]);
+    kap_directory_free(d);
+    d = kap_directory_new();
+    check(d, "SUMMARY:kim\\, lee", "kim lee");
+    check(d, "SUMMARY:Release freeze", "?Release freeze");
+    kap_directory_free(d);
+}
+
+enum { LABELS = 6, ENTRIES = 12, END_NS = 40 };
+
+/* A bit for each person of the entries with the highest priority at that time. */
+static unsigned wanted_at(const struct kap_calendar *c, int64_t time_ns)
+{
+    unsigned people[2] = { 0 };
+    for (size_t i = 0; i < c->n; i++) {
+        const struct kap_calendar_label *label = &c->labels[c->v[i].label];
+        if (c->v[i].from_ns <= time_ns && time_ns < c->v[i].to_ns && !kap_str_is(label->title, "Holiday"))
+            people[label->priority] |= 1U << (label->title.p[0] - 'a');
+    }
+    return people[1] ? people[1] : people[0];
+}
+
+static void check_overlapping(struct kap_random *r)
+{
+    struct kap_calendar_label labels[LABELS];
+    struct kap_calendar_entry entries[ENTRIES];
+    const struct kap_calendar c = { .v = entries, .n = ENTRIES, .labels = labels, .nlabels = LABELS };
+    const struct kap_schedule schedule = { 0 };
+    int64_t from_ns = 0;
+    for (size_t i = 0; i < LABELS; i++)
+        labels[i] = (struct kap_calendar_label){ kap_str(ONE_OF(r, "ann", "ben", "eva", "Holiday")),
+                                                 .priority = i % 2 };
+    for (size_t i = 0; i < ENTRIES; i++) {
+        from_ns += (int64_t)kap_random_below(r, 4);
+        entries[i] = (struct kap_calendar_entry){ from_ns, from_ns + 1 + (int64_t)kap_random_below(r, 6),
+                                                  kap_random_below(r, LABELS) };
+    }
+    struct kap_directory *d = team();
+    struct kap_roster *roster = kap_roster_new(&c, d);
+    const struct kap_duties duties = { roster->v, roster->n }, none = { 0 };
+    for (int64_t time_ns = 0; time_ns < END_NS; time_ns++) {
+        struct kap_str people[KAP_ON_CALL_PEOPLE];
+        unsigned got = 0;
+        for (size_t n = kap_schedule_at(&schedule, duties, none, time_ns, people); n-- > 0;)
+            got |= 1U << (people[n].p[0] - 'a');
+        assert_int_equal(got, wanted_at(&c, time_ns));
+        if (got != wanted_at(&c, time_ns + 1))
+            assert_int_equal(kap_schedule_next_change(&schedule, duties, none, time_ns), time_ns + 1);
+    }
+    kap_roster_free(roster);
+    kap_directory_free(d);
+}
+
+TEST(the_highest_priority_of_overlapping_entries_counts)
+{
+    for_seeds(500, check_overlapping);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(titles_and_attendees),
+        cmocka_unit_test(the_highest_priority_of_overlapping_entries_counts),
+    };
+    return RUN_TESTS(tests);
+}
