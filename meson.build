@@ -60,8 +60,8 @@ endif
 
 # Every folder adds its own files to `sources`; together they are one library.
 sources = []
-foreach group : ['base', 'storage', 'lang', 'net', 'protocol', 'alerts', 'config', 'oncall', 'stream', 'inputs', 'tasks', 'api',
-                 'cluster', 'server', 'client']
+foreach group : ['base', 'storage', 'lang', 'net', 'protocol', 'alerts', 'config', 'oncall', 'stream', 'inputs', 'tasks',
+                 'history', 'cluster', 'api', 'server', 'client']
     subdir('src' / group)
 endforeach
 

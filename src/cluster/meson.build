@@ -1,6 +1,5 @@
 subdir('alerts')
 subdir('once')
-subdir('history')
 subdir('input')
 subdir('membership')
 subdir('transfer')

@@ -94,11 +94,6 @@ unit_tests = {
     'cluster/alerts': [
         'backlog',
     ],
-    'cluster/history': [
-        'history',
-        'past',
-        'record_pages',
-    ],
     'cluster/input': [
         'known',
     ],
@@ -116,6 +111,11 @@ unit_tests = {
         'sessions',
         'silences',
         'users',
+    ],
+    'history': [
+        'history',
+        'past',
+        'record_pages',
     ],
     'inputs/backfill': [
         'points',

@@ -1,4 +1,4 @@
-/* The records of the history of alerts and deliveries, and how they are read. cluster/history keeps them.
+/* The records of the history of alerts and deliveries, and how they are read. history keeps them.
  * Ownership: what a callback gets is borrowed for the call. */
 #ifndef KAP_ALERTS_NOTIFY_HISTORY_H
 #define KAP_ALERTS_NOTIFY_HISTORY_H

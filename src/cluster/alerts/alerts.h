@@ -12,7 +12,7 @@
 #include "base/liveness.h"
 #include "config/config.h"
 #include "cluster/membership/cluster.h"
-#include "cluster/history/console.h"
+#include "history/console.h"
 #include "base/loop.h"
 #include "config/definitions/overrides.h"
 

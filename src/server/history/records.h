@@ -8,7 +8,7 @@
 #define KAP_SERVER_HISTORY_RECORDS_H
 
 #include "base/clock.h"
-#include "cluster/history/record_pages.h"
+#include "history/record_pages.h"
 
 struct kap_api_peers; /* api/v1/api.h */
 

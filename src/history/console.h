@@ -1,13 +1,13 @@
 /* Data for the console that other modules do not have: the history of alerts and deliveries on disk, the state of
  * handlers, and the stream of changes. Alert events are recorded on separate threads, so that they delay no processing.
  * Ownership: owned by the daemon; options are borrowed until freed. Threads: all. */
-#ifndef KAP_CLUSTER_HISTORY_CONSOLE_H
-#define KAP_CLUSTER_HISTORY_CONSOLE_H
+#ifndef KAP_HISTORY_CONSOLE_H
+#define KAP_HISTORY_CONSOLE_H
 
 #include "alerts/state/list.h"
 #include "alerts/notify/dispatch.h"
 #include "alerts/notify/history.h"
-#include "cluster/history/record_pages.h"
+#include "history/record_pages.h"
 #include "config/config.h"
 
 struct kap_console;

@@ -1,4 +1,4 @@
-#include "cluster/history/console_sent.h"
+#include "history/console_sent.h"
 
 #include "base/data/binary.h"
 #include "base/duration.h"

@@ -1,8 +1,8 @@
 /* Statistics of the alerts of each task: for the last seven days and in total. They are kept longer than the history
  * that they are counted from, as they are written to it regularly, in separate records.
  * Ownership: the caller's. Threads: all. */
-#ifndef KAP_CLUSTER_HISTORY_CONSOLE_PAST_H
-#define KAP_CLUSTER_HISTORY_CONSOLE_PAST_H
+#ifndef KAP_HISTORY_CONSOLE_PAST_H
+#define KAP_HISTORY_CONSOLE_PAST_H
 
 #include "alerts/notify/history.h"
 

@@ -2,12 +2,12 @@
  * of a journal, with the entries of a quarter of a second. Names that several entries have in common are stored once in
  * a chapter. The deliveries of other members are *copies*: their chapters, with the member's ID in front.
  * Ownership: the journal is borrowed; arguments are copied. Threads: all. */
-#ifndef KAP_CLUSTER_HISTORY_HISTORY_H
-#define KAP_CLUSTER_HISTORY_HISTORY_H
+#ifndef KAP_HISTORY_HISTORY_H
+#define KAP_HISTORY_HISTORY_H
 
 #include "alerts/notify/history.h"
 #include "stream/runtime/snapshot.h"
-#include "cluster/history/record_pages.h"
+#include "history/record_pages.h"
 
 struct kap_history;
 

@@ -2,8 +2,8 @@
  * on a timer, shortly after alerts have begun, and surveys the series every few minutes, as they leave the
  * engine's cache when they are silent.
  * Ownership: the caller's; the engine and the incidents are borrowed. Threads: all. */
-#ifndef KAP_CLUSTER_HISTORY_LOCATOR_H
-#define KAP_CLUSTER_HISTORY_LOCATOR_H
+#ifndef KAP_HISTORY_LOCATOR_H
+#define KAP_HISTORY_LOCATOR_H
 
 #include "stream/engine/engine.h"
 #include "alerts/incidents/incidents.h"

@@ -1,9 +1,9 @@
-#include "cluster/history/console.h"
+#include "history/console.h"
 
-#include "cluster/history/console_past.h"
-#include "cluster/history/console_sent.h"
-#include "cluster/history/history.h"
-#include "cluster/history/locator.h"
+#include "history/console_past.h"
+#include "history/console_sent.h"
+#include "history/history.h"
+#include "history/locator.h"
 
 #include "base/activity.h"
 #include "base/duration.h"

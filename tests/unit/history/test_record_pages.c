@@ -4,7 +4,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "cluster/history/history.h"
+#include "history/history.h"
 
 #define NOW (20000 * 24 * KAP_HOUR)
 enum { MEMBERS = 3, EVENTS = 200, SEEDS = 5 };

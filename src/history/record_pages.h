@@ -2,8 +2,8 @@
  * A *digest* has a checksum for each ten minutes, by which two members find the times in which their records differ.
  * Each record is known by keys, so one that arrives twice or by two ways is stored once.
  * Ownership: journals are borrowed. Threads: all, but only one stores pages. */
-#ifndef KAP_CLUSTER_HISTORY_RECORD_PAGES_H
-#define KAP_CLUSTER_HISTORY_RECORD_PAGES_H
+#ifndef KAP_HISTORY_RECORD_PAGES_H
+#define KAP_HISTORY_RECORD_PAGES_H
 
 #include "storage/journal.h"
 

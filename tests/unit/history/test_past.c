@@ -3,7 +3,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "cluster/history/console_past.h"
+#include "history/console_past.h"
 
 #define DAY (24 * KAP_HOUR)
 #define NOW (20000 * DAY + KAP_HOUR)

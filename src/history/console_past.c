@@ -1,4 +1,4 @@
-#include "cluster/history/console_past.h"
+#include "history/console_past.h"
 
 #include "base/duration.h"
 #include "base/lock.h"

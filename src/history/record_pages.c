@@ -1,4 +1,4 @@
-#include "cluster/history/record_pages.h"
+#include "history/record_pages.h"
 
 #include "base/data/binary.h"
 #include "base/duration.h"

@@ -1,7 +1,7 @@
 /* The texts of sent notifications. They have a journal of their own, as texts are large and would displace the rest of
  * the history. Ownership: the caller's. Threads: adding from one at a time; all else from any. */
-#ifndef KAP_CLUSTER_HISTORY_CONSOLE_SENT_H
-#define KAP_CLUSTER_HISTORY_CONSOLE_SENT_H
+#ifndef KAP_HISTORY_CONSOLE_SENT_H
+#define KAP_HISTORY_CONSOLE_SENT_H
 
 #include "alerts/notify/dispatch.h"
 #include "alerts/notify/history.h"

@@ -1,4 +1,4 @@
-#include "cluster/history/curve.h"
+#include "history/curve.h"
 
 #include "base/clock.h"
 #include "base/duration.h"

@@ -1,7 +1,7 @@
 /* The format of a chapter: the version, the base of relative times, and entries. Each entry begins with its length and
  * kind. Some entries contain names that changes of one alert node, or deliveries to one handler, have in common. Other
  * entries refer to these by their number in the chapter. */
-#include "cluster/history/history.h"
+#include "history/history.h"
 
 #include "base/data/binary.h"
 #include "base/duration.h"

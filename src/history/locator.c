@@ -1,4 +1,4 @@
-#include "cluster/history/locator.h"
+#include "history/locator.h"
 
 #include "base/duration.h"
 #include "base/map.h"

@@ -1,8 +1,8 @@
 /* The points per second of the last hour, for the cluster page.
  * Ownership: the daemon's; the engine is borrowed until closed. Threads: reading from all, the rest from the
  * loop's. */
-#ifndef KAP_CLUSTER_HISTORY_CURVE_H
-#define KAP_CLUSTER_HISTORY_CURVE_H
+#ifndef KAP_HISTORY_CURVE_H
+#define KAP_HISTORY_CURVE_H
 
 #include "base/stats.h"
 #include "base/loop.h"
