@@ -3,10 +3,9 @@
 
 #include "base/mem.h"
 #include "protocol/delivery/calls.h"
-#include <setjmp.h>
+#include "../unit/test.h"
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
 
 #define EVERY_NS (200 * KAP_MS)
 #define STEP_NS (10 * KAP_MS)
@@ -160,21 +159,21 @@ static void judge(struct world *w, int most_repeated, int64_t longest_ns)
     kap_free(w);
 }
 
-static void responses_of_any_size_reach_all(void **state)
+TEST(responses_of_any_size_reach_all)
 {
     static const size_t sizes[] = { 0, 8, 64 << 10, (64 << 10) + 8, 512 << 10, 600 << 10 };
     for (size_t i = 0; i < KAP_COUNT(sizes); i++)
         judge(world_new(1, 3, sizes[i]), 0, 2 * STEP_NS);
 }
 
-static void equal_calls_are_made_each_time(void **state)
+TEST(equal_calls_are_made_each_time)
 {
     struct world *w = world_new(1, 3, 8);
     w->equal = 3;
     judge(w, 0, 2 * STEP_NS);
 }
 
-static void another_replica_calls_when_the_first_fails(void **state)
+TEST(another_replica_calls_when_the_first_fails)
 {
     for (int i = 0; i < 3; i++) {
         struct world *w = world_new(1, 3, 8);
@@ -184,7 +183,7 @@ static void another_replica_calls_when_the_first_fails(void **state)
     }
 }
 
-static void another_replica_calls_when_the_first_takes_too_long(void **state)
+TEST(another_replica_calls_when_the_first_takes_too_long)
 {
     struct world *w = world_new(1, 3, 8);
     w->replicas[members_leader(w->m)].hangs = true;
@@ -193,7 +192,7 @@ static void another_replica_calls_when_the_first_takes_too_long(void **state)
     judge(w, 0, MOST_NS + 300 * KAP_MS);
 }
 
-static void a_new_leader_repeats_no_call_of_a_follower(void **state)
+TEST(a_new_leader_repeats_no_call_of_a_follower)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct world *w = world_new(seed, 3, 8);
@@ -204,7 +203,7 @@ static void a_new_leader_repeats_no_call_of_a_follower(void **state)
     }
 }
 
-static void a_suspended_member_continues_with_the_response_of_its_substitute(void **state)
+TEST(a_suspended_member_continues_with_the_response_of_its_substitute)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct world *w = world_new(seed, 3, 0);
@@ -220,7 +219,7 @@ static void a_suspended_member_continues_with_the_response_of_its_substitute(voi
     }
 }
 
-static void a_broken_connection_repeats_no_call(void **state)
+TEST(a_broken_connection_repeats_no_call)
 {
     for (int i = 0; i < 3; i++) {
         struct world *w = world_new(1, 3, 300 << 10);
@@ -230,7 +229,7 @@ static void a_broken_connection_repeats_no_call(void **state)
     }
 }
 
-static void a_replica_calls_itself_when_the_owner_of_large_data_is_gone(void **state)
+TEST(a_replica_calls_itself_when_the_owner_of_large_data_is_gone)
 {
     struct world *w = world_new(1, 2, 100 << 10);
     const int leader = members_leader(w->m);
@@ -243,7 +242,7 @@ static void a_replica_calls_itself_when_the_owner_of_large_data_is_gone(void **s
 }
 
 /* The member that was away leads in the end, and its replica goes through all calls, as after a move of the task. */
-static void a_member_that_returns_gets_the_responses_that_it_has_missed(void **state)
+TEST(a_member_that_returns_gets_the_responses_that_it_has_missed)
 {
     static const enum fault faults[] = { KILL, PAUSE, DARK };
     for (size_t i = 0; i < KAP_COUNT(faults); i++) {
@@ -260,7 +259,7 @@ static void a_member_that_returns_gets_the_responses_that_it_has_missed(void **s
 }
 
 /* The smaller side of a partition has made calls that no other member has made. Then it fails. */
-static void a_member_that_returns_brings_its_responses(void **state)
+TEST(a_member_that_returns_brings_its_responses)
 {
     struct world *w = world_new(1, 3, 0);
     const int caller = (members_leader(w->m) + 1) % 3;
@@ -294,7 +293,7 @@ static void run(uint64_t seed)
     judge(w, FAULTS, 6 * KAP_S);
 }
 
-static void random_runs(void **state)
+TEST(random_runs)
 {
     const char *number = getenv("KAP_SEEDS");
     const uint64_t seed = getenv("KAP_SEED") ? sim_seed() : 1, n = number ? strtoull(number, NULL, 10) : 20;
@@ -304,20 +303,7 @@ static void random_runs(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(responses_of_any_size_reach_all),
-        cmocka_unit_test(equal_calls_are_made_each_time),
-        cmocka_unit_test(another_replica_calls_when_the_first_fails),
-        cmocka_unit_test(another_replica_calls_when_the_first_takes_too_long),
-        cmocka_unit_test(a_new_leader_repeats_no_call_of_a_follower),
-        cmocka_unit_test(a_suspended_member_continues_with_the_response_of_its_substitute),
-        cmocka_unit_test(a_broken_connection_repeats_no_call),
-        cmocka_unit_test(a_replica_calls_itself_when_the_owner_of_large_data_is_gone),
-        cmocka_unit_test(a_member_that_returns_gets_the_responses_that_it_has_missed),
-        cmocka_unit_test(a_member_that_returns_brings_its_responses),
-        cmocka_unit_test(random_runs),
-    };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests_name("calls", tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

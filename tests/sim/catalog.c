@@ -8,10 +8,9 @@
 
 #include "base/mem.h"
 #include "protocol/catalog/catalog.h"
-#include <setjmp.h>
+#include "../unit/test.h"
 #include <stdarg.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 enum { KIND = 8, NODES = 100, IDS = 12, WRITES = 4000 };
 #define DISK_NS (20 * KAP_MS)
@@ -753,7 +752,7 @@ static struct sums runs(uint64_t first, int n, struct kap_catalog_faults faults,
     return s;
 }
 
-static void random_runs(void **state)
+TEST(random_runs)
 {
     const char *many = getenv("KAP_SEEDS");
     const int n = many ? (int)strtol(many, NULL, 10) : 60;
@@ -772,7 +771,7 @@ static void random_runs(void **state)
 }
 
 /* Courses that broke a rule once, and say what no scenario does. */
-static void earlier_failures(void **state)
+TEST(earlier_failures)
 {
     static const uint64_t seeds[] = {
         2093824372, /* contents agreed while a change that had failed to be stored was being stored again */
@@ -783,7 +782,7 @@ static void earlier_failures(void **state)
 }
 
 /* Tombstones wait for it however long it takes, and go when it has seen them. */
-static void a_member_away_for_a_week(void **state)
+TEST(a_member_away_for_a_week)
 {
     struct world *w = world_new(sim_seed(), 3, (struct kap_catalog_faults){ 0 }, false);
     for (int id = 0; id < IDS; id++)
@@ -819,7 +818,7 @@ static bool shown_by_all(void *ctx)
     return true;
 }
 
-static void a_definition_reaches_a_hundred_members_in_time(void **state)
+TEST(a_definition_reaches_a_hundred_members_in_time)
 {
     const int n = 100, definitions = 50;
     struct world *w = world_new(sim_seed(), n, (struct kap_catalog_faults){ 0 }, false);
@@ -861,7 +860,7 @@ static void pass_a_cut(bool is_noticed)
     world_free(w);
 }
 
-static void a_definition_passes_a_cut_between_two_members_at_once(void **state)
+TEST(a_definition_passes_a_cut_between_two_members_at_once)
 {
     pass_a_cut(true);
     pass_a_cut(false);
@@ -873,7 +872,7 @@ static void cut_from_first(struct world *w, int member, bool is_cut)
     look_around(w, true);
 }
 
-static void a_member_that_returns_passes_a_definition_over_a_cut(void **state)
+TEST(a_member_that_returns_passes_a_definition_over_a_cut)
 {
     struct world *w = world_new(sim_seed(), 3, (struct kap_catalog_faults){ 0 }, false);
     for (int i = 0; i < w->n; i++)
@@ -892,7 +891,7 @@ static void a_member_that_returns_passes_a_definition_over_a_cut(void **state)
 }
 
 /* What is changed by a clock that is an hour ahead is known to all, and no later change loses against it. */
-static void a_clock_far_ahead_does_no_harm(void **state)
+TEST(a_clock_far_ahead_does_no_harm)
 {
     struct world *w = world_new(sim_seed(), 3, (struct kap_catalog_faults){ 0 }, false);
     sim_set_wall_offset(w->sim, 0, KAP_HOUR);
@@ -909,7 +908,7 @@ static void a_clock_far_ahead_does_no_harm(void **state)
 }
 
 /* The same runs without one of the rules. */
-static void each_rule_is_needed(void **state)
+TEST(each_rule_is_needed)
 {
     if (!SIM_MANY_RUNS)
         skip();
@@ -932,15 +931,5 @@ int main(int argc, char **argv)
 {
     if (argc > 1)
         cmocka_set_test_filter(argv[1]); /* random_runs: without the rest */
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(random_runs),
-        cmocka_unit_test(earlier_failures),
-        cmocka_unit_test(a_member_away_for_a_week),
-        cmocka_unit_test(a_definition_reaches_a_hundred_members_in_time),
-        cmocka_unit_test(a_definition_passes_a_cut_between_two_members_at_once),
-        cmocka_unit_test(a_member_that_returns_passes_a_definition_over_a_cut),
-        cmocka_unit_test(a_clock_far_ahead_does_no_harm),
-        cmocka_unit_test(each_rule_is_needed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

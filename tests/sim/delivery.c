@@ -1,11 +1,10 @@
 /* What the cluster guarantees to users: one scenario for each row of the table in docs/concepts/cluster.md. */
 #include "members.h"
 
+#include "../unit/test.h"
 #include "base/mem.h"
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 enum { SOURCES = 20, LINK_BYTES = 3 << 19 };
 #define EVERY (500 * KAP_MS)
@@ -881,7 +880,7 @@ static bool run_random(uint64_t seed, bool verbose)
     return run_once(seed, &(struct members_options){ 0 }, verbose);
 }
 
-static void random_runs(void **state)
+TEST(random_runs)
 {
     run_many(run_random);
 }
@@ -892,7 +891,7 @@ static bool run_silenced(uint64_t seed, bool verbose)
     return run_once(seed, &(struct members_options){ .silences = true }, verbose);
 }
 
-static void silenced_runs(void **state)
+TEST(silenced_runs)
 {
     run_many(run_silenced);
 }
@@ -959,7 +958,7 @@ static bool run_restarts(uint64_t seed, bool verbose)
     return ok;
 }
 
-static void restarted_runs(void **state)
+TEST(restarted_runs)
 {
     run_many(run_restarts);
 }
@@ -1001,7 +1000,7 @@ static bool run_stalled(uint64_t seed, bool verbose)
     return ok;
 }
 
-static void stalled_runs(void **state)
+TEST(stalled_runs)
 {
     run_many(run_stalled);
 }
@@ -1046,13 +1045,13 @@ static bool run_cuts(uint64_t seed, bool verbose)
     return run_cuts_without(seed, 0, verbose);
 }
 
-static void cut_runs(void **state)
+TEST(cut_runs)
 {
     run_many(run_cuts);
 }
 
 /* One of two members loses power, and nothing refuses connections to it. The other one waits once for its events. */
-static void few_alerts_beside_a_silent_member(void **state)
+TEST(few_alerts_beside_a_silent_member)
 {
     static const int64_t every_ns[] = { 300 * KAP_MS, 2 * KAP_S, 5 * KAP_S, 20 * KAP_S };
     for (size_t i = 0; i < 2 * KAP_COUNT(every_ns); i++) {
@@ -1094,7 +1093,7 @@ static uint64_t repeated_after_return(int64_t down_ns)
     return repeated;
 }
 
-static void newest_again_only_if_the_order_is_unknown(void **state)
+TEST(newest_again_only_if_the_order_is_unknown)
 {
     assert_true(repeated_after_return(KAP_S) > 0);
     assert_int_equal(repeated_after_return(10 * KAP_S), 0);
@@ -1108,7 +1107,7 @@ static uint64_t messages_of_ten_seconds(struct members *m)
 }
 
 /* A message that is relayed as well costs three. */
-static void relays_end_after_a_stall(void **state)
+TEST(relays_end_after_a_stall)
 {
     struct members *m = members_new(sim_seed(), &(struct members_options){ .members = 3 });
     members_run(m, 8 * KAP_S);
@@ -1127,7 +1126,7 @@ static void relays_end_after_a_stall(void **state)
  *  - A killed member has stored a state, but not all events up to it.
  *  - Members are missed just when an event is due.
  *  - A member with late data stops. Its replica has raised accepted events at other data times. */
-static void earlier_failures(void **state)
+TEST(earlier_failures)
 {
     static const uint64_t seeds[] = { 30029655, 95001528, 160008356, 410002253, 1231865 };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++)
@@ -1152,7 +1151,7 @@ static void earlier_failures(void **state)
 }
 
 /* Without each rule, a scenario that needs it fails, or one of some random runs. */
-static void each_rule_is_needed(void **state)
+TEST(each_rule_is_needed)
 {
     if (!SIM_MANY_RUNS)
         skip();
@@ -1206,24 +1205,13 @@ static void each_rule_is_needed(void **state)
 
 int main(int argc, char **argv)
 {
-    struct CMUnitTest tests[KAP_COUNT(scenarios) + 10];
     for (size_t i = 0; i < KAP_COUNT(scenarios); i++)
-        tests[i] = (struct CMUnitTest){ .name = scenarios[i].name,
-                                        .test_func = play_scenario,
-                                        .initial_state = (void *)(uintptr_t)&scenarios[i] };
-    tests[KAP_COUNT(scenarios)] = (struct CMUnitTest)cmocka_unit_test(random_runs);
-    tests[KAP_COUNT(scenarios) + 1] = (struct CMUnitTest)cmocka_unit_test(earlier_failures);
-    tests[KAP_COUNT(scenarios) + 2] = (struct CMUnitTest)cmocka_unit_test(each_rule_is_needed);
-    tests[KAP_COUNT(scenarios) + 3] = (struct CMUnitTest)cmocka_unit_test(stalled_runs);
-    tests[KAP_COUNT(scenarios) + 4] = (struct CMUnitTest)cmocka_unit_test(cut_runs);
-    tests[KAP_COUNT(scenarios) + 5] = (struct CMUnitTest)cmocka_unit_test(few_alerts_beside_a_silent_member);
-    tests[KAP_COUNT(scenarios) + 6] = (struct CMUnitTest)cmocka_unit_test(silenced_runs);
-    tests[KAP_COUNT(scenarios) + 7] = (struct CMUnitTest)cmocka_unit_test(restarted_runs);
-    tests[KAP_COUNT(scenarios) + 8] = (struct CMUnitTest)cmocka_unit_test(newest_again_only_if_the_order_is_unknown);
-    tests[KAP_COUNT(scenarios) + 9] = (struct CMUnitTest)cmocka_unit_test(relays_end_after_a_stall);
+        add_test(0, (struct CMUnitTest){ .name = scenarios[i].name,
+                                         .test_func = play_scenario,
+                                         .initial_state = (void *)(uintptr_t)&scenarios[i] });
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
     else if (!getenv("KAP_SOAK")) /* it tests the simulator, and takes longer than all the others together */
         cmocka_set_skip_filter("each_rule_is_needed");
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -3,11 +3,10 @@
 
 #include "base/mem.h"
 #include "protocol/delivery/input.h"
-#include <setjmp.h>
+#include "../unit/test.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <cmocka.h>
 
 enum { SOURCES = 20 };
 #define HANGS_NS (5 * KAP_S) /* Tasks pause for this long while a leader hangs. */
@@ -78,7 +77,7 @@ static uint64_t seeds(uint64_t usually)
 
 /* ---- behind a balancer ---- */
 
-static void calm(void **state)
+TEST_WITH(calm, NULL, count_failures)
 {
     struct members *m = balanced(1, 3);
     members_run(m, 20 * KAP_S);
@@ -97,14 +96,14 @@ static void rolling(enum fault fault, int64_t away_ns, int64_t longest_ns)
     judge(m, name, longest_ns);
 }
 
-static void stops(void **state)
+TEST_WITH(stops, NULL, count_failures)
 {
     rolling(STOP, 300 * KAP_MS, KAP_S);
     rolling(STOP, 10 * KAP_S, KAP_S);
 }
 
 /* A follower may hear of the hand-over first, and send its writes to a member that does not know yet that it leads. */
-static void the_next_leader_hears_of_the_hand_over_late(void **state)
+TEST_WITH(the_next_leader_hears_of_the_hand_over_late, NULL, count_failures)
 {
     for (int i = 0; i < 20; i++) {
         struct members *m = balanced(1, 3);
@@ -116,14 +115,14 @@ static void the_next_leader_hears_of_the_hand_over_late(void **state)
     }
 }
 
-static void kills(void **state)
+TEST_WITH(kills, NULL, count_failures)
 {
     rolling(KILL, 100 * KAP_MS, KAP_S);
     rolling(KILL, 8 * KAP_S, KAP_S);
 }
 
 /* A recovery places the timers of `stats` nodes by the positions. */
-static void positions_stay_with_the_clock_when_a_member_joins_in_a_pause(void **state)
+TEST_WITH(positions_stay_with_the_clock_when_a_member_joins_in_a_pause, NULL, count_failures)
 {
     struct members *m = cluster_of(1, 3, MEMBERS_BALANCER);
     members_feed(m, 1, 4 * KAP_S, KAP_HOUR);
@@ -135,7 +134,7 @@ static void positions_stay_with_the_clock_when_a_member_joins_in_a_pause(void **
 }
 
 /* Its machine sends them again after it was killed, as they were lost on the way. */
-static void late_messages_of_a_killed_leader_end_no_view(void **state)
+TEST_WITH(late_messages_of_a_killed_leader_end_no_view, NULL, count_failures)
 {
     struct members *m = balanced(1, 3);
     members_run(m, 3 * KAP_S);
@@ -152,14 +151,14 @@ static void late_messages_of_a_killed_leader_end_no_view(void **state)
     judge(m, "late messages of a killed leader", 0);
 }
 
-static void pauses(void **state)
+TEST_WITH(pauses, NULL, count_failures)
 {
     rolling(PAUSE, KAP_S, 7 * KAP_S);
     rolling(PAUSE, 3 * KAP_S, 7 * KAP_S);
     rolling(PAUSE, 20 * KAP_S, 20 * KAP_S);
 }
 
-static void cuts(void **state)
+TEST_WITH(cuts, NULL, count_failures)
 {
     rolling(DARK, KAP_S, 7 * KAP_S);
     rolling(DARK, 4 * KAP_S, 20 * KAP_S);
@@ -168,7 +167,7 @@ static void cuts(void **state)
 }
 
 /* A member has a write that the next one to fail still lacks. */
-static void one_after_the_other(void **state)
+TEST_WITH(one_after_the_other, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(5); seed++) {
         struct members *m = balanced(seed, 5);
@@ -181,7 +180,7 @@ static void one_after_the_other(void **state)
 }
 
 /* The sides of a partition have last heard each other at different moments. The first removal must not begin the wait for the next. */
-static void each_silent_member_is_awaited_once(void **state)
+TEST_WITH(each_silent_member_is_awaited_once, NULL, count_failures)
 {
     for (int first = 0; first < 2; first++) {
         struct members *m = balanced(1, 5);
@@ -199,7 +198,7 @@ static void each_silent_member_is_awaited_once(void **state)
     }
 }
 
-static void one_returns_while_another_starts(void **state)
+TEST_WITH(one_returns_while_another_starts, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(8); seed++) {
         struct members *m = balanced(seed, 5);
@@ -218,7 +217,7 @@ static void one_returns_while_another_starts(void **state)
 }
 
 /* A member starts on the smaller side, and refuses clients as the other member there does. */
-static void a_partition_ends_while_one_starts(void **state)
+TEST_WITH(a_partition_ends_while_one_starts, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(9); seed++) {
         struct members *m = balanced(seed, 5);
@@ -234,7 +233,7 @@ static void a_partition_ends_while_one_starts(void **state)
 }
 
 /* The first message that it hears is addressed to its former process, and so does not tell it that the sender leads. */
-static void a_restarted_member_joins_the_leader(void **state)
+TEST_WITH(a_restarted_member_joins_the_leader, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct members *m = balanced(seed, 2 + (int)(seed % 2));
@@ -250,7 +249,7 @@ static void a_restarted_member_joins_the_leader(void **state)
 }
 
 /* Only the leader gets these writes of a subscription, so a kill would lose those that it held. */
-static void the_start_of_the_other_member_holds_no_write(void **state)
+TEST_WITH(the_start_of_the_other_member_holds_no_write, NULL, count_failures)
 {
     struct members *m = cluster_of(1, 2, MEMBERS_SUBSCRIPTION);
     members_feed(m, SOURCES, 200 * KAP_MS, KAP_HOUR);
@@ -265,7 +264,7 @@ static void the_start_of_the_other_member_holds_no_write(void **state)
 }
 
 /* Each write comes after a pause. The members that are left accept it at once. */
-static void rare_writes_while_one_is_down(void **state)
+TEST_WITH(rare_writes_while_one_is_down, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct members *m = cluster_of(seed, 2 + (int)(seed % 4), MEMBERS_BALANCER);
@@ -277,7 +276,7 @@ static void rare_writes_while_one_is_down(void **state)
 }
 
 /* Its host is overloaded. Only the writes that are sent to it wait for it. */
-static void one_is_slow(void **state)
+TEST_WITH(one_is_slow, NULL, count_failures)
 {
     struct members *m = balanced(1, 3);
     const int slow = (members_leader(m) + 1) % 3;
@@ -290,7 +289,7 @@ static void one_is_slow(void **state)
 }
 
 /* A member that clients reach and the others do not continues alone after a minute: that is not tested here. */
-static void ten_minutes(void **state)
+TEST_WITH(ten_minutes, NULL, count_failures)
 {
     for (enum fault fault = 0; fault < PART; fault++) {
         struct members *m = cluster_of(1, 3, MEMBERS_BALANCER);
@@ -303,7 +302,7 @@ static void ten_minutes(void **state)
 }
 
 /* Each takes the other for dead, and both are written to: no order holds, but each point counts once in the end. */
-static void two_apart(void **state)
+TEST_WITH(two_apart, NULL, count_failures)
 {
     static const int64_t away_ns[] = { KAP_S, 4 * KAP_S, 20 * KAP_S, 70 * KAP_S };
     for (size_t i = 0; i < KAP_COUNT(away_ns); i++) {
@@ -316,7 +315,7 @@ static void two_apart(void **state)
 }
 
 /* One of two members is cut off from everything for a moment: the other one has all that clients wrote meanwhile. */
-static void one_of_two_is_cut_off(void **state)
+TEST_WITH(one_of_two_is_cut_off, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(30); seed++) {
         struct members *m = balanced(seed, 2);
@@ -332,7 +331,7 @@ static void one_of_two_is_cut_off(void **state)
 
 /* All clients wait for the suspended member until their timeout of 5 s, and the other member then holds their writes.
  * If the leader is suspended, a client may have waited 4 s for the next one before. */
-static void one_of_two_is_suspended(void **state)
+TEST_WITH(one_of_two_is_suspended, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct members *m = cluster_of(seed, 2, MEMBERS_BALANCER);
@@ -346,7 +345,7 @@ static void one_of_two_is_suspended(void **state)
 }
 
 /* Two of five members reach only each other. They refuse clients, so their tasks never see data with gaps. */
-static void the_smaller_side(void **state)
+TEST_WITH(the_smaller_side, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct members *m = balanced(seed, 5);
@@ -360,7 +359,7 @@ static void the_smaller_side(void **state)
 }
 
 /* A leader commits its last write when it has removed the others from its view. They lack that write, and its next one. */
-static void a_write_that_was_committed_alone_keeps_its_place(void **state)
+TEST_WITH(a_write_that_was_committed_alone_keeps_its_place, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct members *m = members_new(seed, &(struct members_options){ .members = 3, .feed = MEMBERS_TELEGRAF });
@@ -380,7 +379,7 @@ static void a_write_that_was_committed_alone_keeps_its_place(void **state)
 }
 
 /* The follower has appended these writes to a log of its own meanwhile. They come with its merge, where they are marked. */
-static void late_writes_of_a_former_follower_are_not_appended(void **state)
+TEST_WITH(late_writes_of_a_former_follower_are_not_appended, NULL, count_failures)
 {
     const struct members_options o = { .members = 3, .feed = MEMBERS_TELEGRAF, .flush_ns = KAP_S };
     struct members *m = members_new(1, &o);
@@ -401,7 +400,7 @@ static void late_writes_of_a_former_follower_are_not_appended(void **state)
 }
 
 /* The leader of two is half of its view. But its follower and the member that is returning form a larger one, which lacks its writes. */
-static void the_leader_is_cut_off_while_a_third_member_returns(void **state)
+TEST_WITH(the_leader_is_cut_off_while_a_third_member_returns, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct members *m = balanced(seed, 3);
@@ -418,7 +417,7 @@ static void the_leader_is_cut_off_while_a_third_member_returns(void **state)
 }
 
 /* The write reaches a follower before that one misses the leader, and no other write follows. */
-static void a_write_does_not_wait_for_the_next_one(void **state)
+TEST_WITH(a_write_does_not_wait_for_the_next_one, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct members *m = cluster_of(seed, 2, MEMBERS_SUBSCRIPTION);
@@ -436,7 +435,7 @@ static void a_write_does_not_wait_for_the_next_one(void **state)
 }
 
 /* No client writes, so the leader holds its input for a minute. A later clock would make a `deadman` alert. */
-static void a_looped_write_passes_a_held_tick(void **state)
+TEST_WITH(a_looped_write_passes_a_held_tick, NULL, count_failures)
 {
     struct members *m = cluster_of(1, 2, MEMBERS_SUBSCRIPTION);
     const int leader = members_leader(m);
@@ -460,7 +459,7 @@ static void a_looped_write_passes_a_held_tick(void **state)
 }
 
 /* Data from before a suspension do not show that the member has its network now. The other one has had the backlog long ago. */
-static void a_suspended_member_holds_its_backlog(void **state)
+TEST_WITH(a_suspended_member_holds_its_backlog, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct members *m = fed(seed, 2, MEMBERS_SUBSCRIPTION);
@@ -477,7 +476,7 @@ static void a_suspended_member_holds_its_backlog(void **state)
 }
 
 /* The others have sent the events of the backlog that its client repeats. Its connections return 6 s after the suspension. */
-static void a_member_that_resumes_without_connections_repeats_nothing(void **state)
+TEST_WITH(a_member_that_resumes_without_connections_repeats_nothing, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         const struct members_options o = { .members = seed <= 2 ? 3 : 5, .feed = MEMBERS_TELEGRAF, .flush_ns = KAP_S };
@@ -501,7 +500,7 @@ static void a_member_that_resumes_without_connections_repeats_nothing(void **sta
 }
 
 /* The leader holds its writes while the follower is silent. The follower reads old entries first, and then its own backlog. */
-static void the_backlog_of_a_suspended_follower_comes_last(void **state)
+TEST_WITH(the_backlog_of_a_suspended_follower_comes_last, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct members *m = fed(seed, 2, MEMBERS_SUBSCRIPTION);
@@ -513,7 +512,7 @@ static void the_backlog_of_a_suspended_follower_comes_last(void **state)
 }
 
 /* A member that starts finds the one that was cut off first. Their view is larger, but lacks the input of that time. */
-static void the_side_with_the_data_continues(void **state)
+TEST_WITH(the_side_with_the_data_continues, NULL, count_failures)
 {
     for (int dark = 0; dark < 3; dark++) {
         struct members *m = fed(1, 3, MEMBERS_SUBSCRIPTION);
@@ -535,7 +534,7 @@ static void the_side_with_the_data_continues(void **state)
 }
 
 /* A member that has started apart joins the other one, although only it has had data. The backlog of the other one is in no order. */
-static void a_held_backlog_comes_after_the_points_that_are_brought(void **state)
+TEST_WITH(a_held_backlog_comes_after_the_points_that_are_brought, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct members *m = cluster_of(seed, 2, MEMBERS_SUBSCRIPTION);
@@ -559,7 +558,7 @@ static void a_held_backlog_comes_after_the_points_that_are_brought(void **state)
 }
 
 /* A member that starts joins the leader that was suspended, so the one that has had the data meanwhile is in the smaller view. */
-static void a_backlog_waits_for_a_smaller_view_that_is_heard(void **state)
+TEST_WITH(a_backlog_waits_for_a_smaller_view_that_is_heard, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct members *m = fed(seed, 3, MEMBERS_SUBSCRIPTION);
@@ -584,7 +583,7 @@ static void a_backlog_waits_for_a_smaller_view_that_is_heard(void **state)
 }
 
 /* The majority is complete a second before the leader hears the member that has had the data. */
-static void a_backlog_waits_for_a_member_that_is_heard_late(void **state)
+TEST_WITH(a_backlog_waits_for_a_member_that_is_heard_late, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(4); seed++) {
         struct members *m = fed(seed, 3, MEMBERS_SUBSCRIPTION);
@@ -606,7 +605,7 @@ static void a_backlog_waits_for_a_member_that_is_heard_late(void **state)
 }
 
 /* Two members do not reach each other, and all others reach both. */
-static void one_broken_connection(void **state)
+TEST_WITH(one_broken_connection, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(12); seed++) {
         struct members *m = balanced(seed, 3 + (int)(seed % 3));
@@ -624,7 +623,7 @@ static void one_broken_connection(void **state)
 }
 
 /* Neither end of the broken connection knows the process at the other end. */
-static void a_restarted_member_joins_through_a_third_one(void **state)
+TEST_WITH(a_restarted_member_joins_through_a_third_one, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct members *m = balanced(seed, 3);
@@ -639,7 +638,7 @@ static void a_restarted_member_joins_through_a_third_one(void **state)
 }
 
 /* The member that is killed last has writes that the others lack. It is also started last. */
-static void all_are_killed_and_started_in_turn(void **state)
+TEST_WITH(all_are_killed_and_started_in_turn, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct members *m = balanced(seed, 3);
@@ -659,7 +658,7 @@ static void all_are_killed_and_started_in_turn(void **state)
 
 /* After a cut the connections recover one by one, and one direction may do so first. In every other run the member that the
  * former leader does not hear is the next leader. */
-static void a_former_leader_hears_only_a_follower_of_the_next(void **state)
+TEST_WITH(a_former_leader_hears_only_a_follower_of_the_next, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct members *m = balanced(seed, 3);
@@ -679,7 +678,7 @@ static void a_former_leader_hears_only_a_follower_of_the_next(void **state)
 }
 
 /* The leader is back when most members have answered the next one's claim. The last member hears the leader first, and stays with it. */
-static void the_leader_returns_during_a_claim(void **state)
+TEST_WITH(the_leader_returns_during_a_claim, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(6); seed++) {
         struct members *m = fed(seed, 5, seed % 2 ? MEMBERS_SUBSCRIPTION : MEMBERS_BALANCER);
@@ -698,7 +697,7 @@ static void the_leader_returns_during_a_claim(void **state)
 }
 
 /* A partition ends, and the leader of the smaller side hears of the larger one before its follower does. */
-static void a_follower_joins_the_view_that_its_leader_has_joined(void **state)
+TEST_WITH(a_follower_joins_the_view_that_its_leader_has_joined, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(4); seed++) {
         struct members *m = fed(seed, 5, MEMBERS_SUBSCRIPTION);
@@ -719,7 +718,7 @@ static void a_follower_joins_the_view_that_its_leader_has_joined(void **state)
 }
 
 /* It hears the other view shortly before it stops listening. With its old rows it would queue notifications, as for a silence that has ended. */
-static void a_leader_that_gives_way_decides_nothing(void **state)
+TEST_WITH(a_leader_that_gives_way_decides_nothing, NULL, count_failures)
 {
     struct members *m = balanced(1, 3);
     const int leader = members_leader(m);
@@ -738,7 +737,7 @@ static void a_leader_that_gives_way_decides_nothing(void **state)
 }
 
 /* In different parts of the world. */
-static void far_apart(void **state)
+TEST_WITH(far_apart, NULL, count_failures)
 {
     static const int64_t ways[] = { 40 * KAP_MS, 150 * KAP_MS, 250 * KAP_MS };
     for (size_t i = 0; i < KAP_COUNT(ways); i++) {
@@ -754,7 +753,7 @@ static void far_apart(void **state)
 /* ---- each member is sent all ---- */
 
 /* The log has the write already when it reaches most members, and no other write follows soon. */
-static void each_member_answers_at_once(void **state)
+TEST_WITH(each_member_answers_at_once, NULL, count_failures)
 {
     struct members *m = cluster_of(1, 3, MEMBERS_SUBSCRIPTION);
     members_feed(m, 1, 700 * KAP_MS, KAP_HOUR);
@@ -762,7 +761,7 @@ static void each_member_answers_at_once(void **state)
     assert_in_range(judge(m, "each member answers at once", 0).slowest_ns, 1, 50 * KAP_MS);
 }
 
-static void kept_and_sent_again(void **state)
+TEST_WITH(kept_and_sent_again, NULL, count_failures)
 {
     static const int64_t away_ns[] = { 300 * KAP_MS, 3 * KAP_S, 13 * KAP_S, 45 * KAP_S };
     for (size_t i = 0; i < KAP_COUNT(away_ns); i++) {
@@ -778,7 +777,7 @@ static void kept_and_sent_again(void **state)
 }
 
 /* Old writes come late and in no order. */
-static void subscribed(void **state)
+TEST_WITH(subscribed, NULL, count_failures)
 {
     for (uint64_t i = 0; i < 4; i++) {
         for (enum fault fault = 0; fault < PART; fault++) {
@@ -793,7 +792,7 @@ static void subscribed(void **state)
 }
 
 /* Both members hold their first writes of the partition, and append them at once. */
-static void the_half_that_has_missed_a_write_loses(void **state)
+TEST_WITH(the_half_that_has_missed_a_write_loses, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(24); seed++) {
         struct members *m = cluster_of(seed, 2, MEMBERS_SUBSCRIPTION);
@@ -844,14 +843,14 @@ static struct members_input_verdict kill_the_leader_of_selecting_members(uint64_
     return judge(m, "the leader of selecting members is killed", 0);
 }
 
-static void each_partial_entry_has_a_whole_copy(void **state)
+TEST_WITH(each_partial_entry_has_a_whole_copy, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(20); seed++)
         assert_int_equal(kill_the_leader_of_selecting_members(seed).unfetched, 0);
 }
 
 /* Members 3 and 4 read different measurements. Member 3 leads next, and has only its own part of the entries that 4 lacks. */
-static void a_member_fetches_its_part_of_entries_that_the_new_leader_lacks(void **state)
+TEST_WITH(a_member_fetches_its_part_of_entries_that_the_new_leader_lacks, NULL, count_failures)
 {
     for (uint64_t seed = 1; seed <= seeds(5); seed++) {
         struct members *m = selecting_members(seed);
@@ -870,7 +869,7 @@ static void a_member_fetches_its_part_of_entries_that_the_new_leader_lacks(void 
 }
 
 /* The last entries have reached only one of the two that are left. */
-static void the_leader_and_all_full_members_are_killed(void **state)
+TEST_WITH(the_leader_and_all_full_members_are_killed, NULL, count_failures)
 {
     int unfetched = 0;
     for (uint64_t seed = 1; seed <= seeds(10); seed++) {
@@ -894,7 +893,7 @@ static void the_leader_and_all_full_members_are_killed(void **state)
 /* ---- the clock ---- */
 
 /* Each member leads in its turn. The cluster's clock follows a new leader's gradually. */
-static void clocks_differ(void **state)
+TEST_WITH(clocks_differ, NULL, count_failures)
 {
     static const int64_t offsets_ns[] = { 0, 20 * KAP_S, -25 * KAP_S };
     for (enum fault fault = KILL; fault < FAULT_KINDS; fault++) {
@@ -914,7 +913,7 @@ static void clocks_differ(void **state)
 /* ---- tasks that do not keep up ---- */
 
 /* Writes wait, so that the slow member misses nothing. */
-static void a_full_reader_slows_the_writes(void **state)
+TEST_WITH(a_full_reader_slows_the_writes, NULL, count_failures)
 {
     for (int after_leader = 0; after_leader < 2; after_leader++) {
         struct members *m = fed(1, 3, MEMBERS_SUBSCRIPTION);
@@ -930,7 +929,7 @@ static void a_full_reader_slows_the_writes(void **state)
     }
 }
 
-static void a_stuck_reader_does_not_stop_the_others(void **state)
+TEST_WITH(a_stuck_reader_does_not_stop_the_others, NULL, count_failures)
 {
     for (int after_leader = 0; after_leader < 2; after_leader++) {
         struct members *m = fed(1, 3, MEMBERS_SUBSCRIPTION);
@@ -944,7 +943,7 @@ static void a_stuck_reader_does_not_stop_the_others(void **state)
 }
 
 /* No member has room, so clients keep their points. */
-static void all_readers_are_stuck(void **state)
+TEST_WITH(all_readers_are_stuck, NULL, count_failures)
 {
     struct members *m = balanced(1, 3);
     for (int i = 0; i < 3; i++)
@@ -1038,77 +1037,19 @@ static void for_each_seed(void (*play)(uint64_t seed))
         play(seed + i);
 }
 
-static void random_runs(void **state)
+TEST_WITH(random_runs, NULL, count_failures)
 {
     for_each_seed(run);
 }
 
-static void random_stalls(void **state)
+TEST_WITH(random_stalls, NULL, count_failures)
 {
     for_each_seed(stall);
 }
 
-#define TEST(name) cmocka_unit_test_teardown(name, count_failures)
-
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(calm),
-        TEST(stops),
-        TEST(the_next_leader_hears_of_the_hand_over_late),
-        TEST(kills),
-        TEST(positions_stay_with_the_clock_when_a_member_joins_in_a_pause),
-        TEST(late_messages_of_a_killed_leader_end_no_view),
-        TEST(pauses),
-        TEST(cuts),
-        TEST(one_after_the_other),
-        TEST(each_silent_member_is_awaited_once),
-        TEST(one_returns_while_another_starts),
-        TEST(a_partition_ends_while_one_starts),
-        TEST(a_restarted_member_joins_the_leader),
-        TEST(the_start_of_the_other_member_holds_no_write),
-        TEST(rare_writes_while_one_is_down),
-        TEST(one_is_slow),
-        TEST(ten_minutes),
-        TEST(two_apart),
-        TEST(one_of_two_is_cut_off),
-        TEST(one_of_two_is_suspended),
-        TEST(the_smaller_side),
-        TEST(a_write_that_was_committed_alone_keeps_its_place),
-        TEST(late_writes_of_a_former_follower_are_not_appended),
-        TEST(the_leader_is_cut_off_while_a_third_member_returns),
-        TEST(a_write_does_not_wait_for_the_next_one),
-        TEST(a_looped_write_passes_a_held_tick),
-        TEST(a_suspended_member_holds_its_backlog),
-        TEST(a_member_that_resumes_without_connections_repeats_nothing),
-        TEST(the_backlog_of_a_suspended_follower_comes_last),
-        TEST(the_side_with_the_data_continues),
-        TEST(a_held_backlog_comes_after_the_points_that_are_brought),
-        TEST(a_backlog_waits_for_a_smaller_view_that_is_heard),
-        TEST(a_backlog_waits_for_a_member_that_is_heard_late),
-        TEST(one_broken_connection),
-        TEST(a_restarted_member_joins_through_a_third_one),
-        TEST(all_are_killed_and_started_in_turn),
-        TEST(a_former_leader_hears_only_a_follower_of_the_next),
-        TEST(the_leader_returns_during_a_claim),
-        TEST(a_follower_joins_the_view_that_its_leader_has_joined),
-        TEST(a_leader_that_gives_way_decides_nothing),
-        TEST(far_apart),
-        TEST(each_member_answers_at_once),
-        TEST(kept_and_sent_again),
-        TEST(subscribed),
-        TEST(the_half_that_has_missed_a_write_loses),
-        TEST(each_partial_entry_has_a_whole_copy),
-        TEST(a_member_fetches_its_part_of_entries_that_the_new_leader_lacks),
-        TEST(the_leader_and_all_full_members_are_killed),
-        TEST(clocks_differ),
-        TEST(a_full_reader_slows_the_writes),
-        TEST(a_stuck_reader_does_not_stop_the_others),
-        TEST(all_readers_are_stuck),
-        TEST(random_runs),
-        TEST(random_stalls),
-    };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests_name("input", tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

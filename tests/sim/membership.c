@@ -3,10 +3,9 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <setjmp.h>
-#include <cmocka.h>
 #include "cluster.h"
 #include "base/mem.h"
+#include "../unit/test.h"
 #include <math.h>
 #include <stdio.h>
 #include <time.h>
@@ -42,9 +41,8 @@ static struct cluster *gathered(uint64_t seed, int n)
     return c;
 }
 
-static void members_find_each_other(void **state)
+TEST(members_find_each_other)
 {
-    (void)state;
     const int sizes[] = { 1, 2, 3, 7, 20, 100 };
     for (size_t i = 0; i < KAP_COUNT(sizes); i++) {
         struct cluster *c = cluster_new(base_seed + i, sizes[i]);
@@ -56,9 +54,8 @@ static void members_find_each_other(void **state)
     }
 }
 
-static void news_of_tags_reach_all_in_time(void **state)
+TEST(news_of_tags_reach_all_in_time)
 {
-    (void)state;
     struct cluster *c = gathered(base_seed, 20);
     sim_run(c->sim, 5 * KAP_S);
     const struct kap_wire_tag tags[] = { { KAP_STR("role"), KAP_STR("changed") } };
@@ -136,9 +133,8 @@ static void all_know_within(double s, int n, int kills)
     assert_true(d.all - d.chance <= s);
 }
 
-static void crashes_are_detected_in_time(void **state)
+TEST(crashes_are_detected_in_time)
 {
-    (void)state;
     /* Required of the first declaration is 6.5 s with 3 members and 10.5 s with 100, which is what stock ones take; here
      * all must know by then. */
     all_know_within(6.5, 3, 50);
@@ -148,9 +144,8 @@ static void crashes_are_detected_in_time(void **state)
         all_know_within(10.5, 100, 200);
 }
 
-static void nobody_is_declared_dead_falsely_at_five_percent_loss(void **state)
+TEST(nobody_is_declared_dead_falsely_at_five_percent_loss)
 {
-    (void)state;
     struct cluster *c = gathered(base_seed, many);
     c->sim->link.loss = 0.05;
     c->sim->link.duplicate = 0.02;
@@ -164,9 +159,8 @@ static void nobody_is_declared_dead_falsely_at_five_percent_loss(void **state)
     cluster_free(c);
 }
 
-static void a_day_at_five_percent_loss_kills_nobody(void **state)
+TEST(a_day_at_five_percent_loss_kills_nobody)
 {
-    (void)state;
     struct cluster *c = gathered(base_seed, 100);
     c->sim->link.loss = 0.05;
     sim_run(c->sim, 24 * KAP_HOUR);
@@ -178,9 +172,8 @@ static void a_day_at_five_percent_loss_kills_nobody(void **state)
     cluster_free(c);
 }
 
-static void twenty_percent_loss_does_not_break_the_cluster(void **state)
+TEST(twenty_percent_loss_does_not_break_the_cluster)
 {
-    (void)state;
     struct cluster *c = gathered(base_seed, 20);
     c->sim->link.loss = 0.2;
     sim_run(c->sim, 5 * KAP_MINUTE);
@@ -189,9 +182,8 @@ static void twenty_percent_loss_does_not_break_the_cluster(void **state)
     cluster_free(c);
 }
 
-static void a_short_pause_is_no_failure(void **state)
+TEST(a_short_pause_is_no_failure)
 {
-    (void)state;
     const int sizes[] = { 3, 5, 20, many };
     for (int i = 0; i < 40; i++) {
         struct cluster *c = gathered(base_seed + (uint64_t)i, sizes[i % 4]);
@@ -207,9 +199,8 @@ static void a_short_pause_is_no_failure(void **state)
 }
 
 /* Four of twenty take up to two seconds for whatever reaches them. */
-static void slow_members_neither_fail_nor_accuse_falsely(void **state)
+TEST(slow_members_neither_fail_nor_accuse_falsely)
 {
-    (void)state;
     struct cluster *c = gathered(base_seed, 20);
     c->sim->link.loss = 0.05;
     for (int i = 0; i < 200; i++) {
@@ -226,9 +217,8 @@ static void slow_members_neither_fail_nor_accuse_falsely(void **state)
     cluster_free(c);
 }
 
-static void a_long_pause_is_one_failure_and_accuses_nobody(void **state)
+TEST(a_long_pause_is_one_failure_and_accuses_nobody)
 {
-    (void)state;
     for (int i = 0; i < 10; i++) {
         struct cluster *c = gathered(base_seed + (uint64_t)i, 10);
         sim_pause(c->sim, 1);
@@ -245,9 +235,8 @@ static void a_long_pause_is_one_failure_and_accuses_nobody(void **state)
     }
 }
 
-static void a_healed_partition_is_one_cluster_again(void **state)
+TEST(a_healed_partition_is_one_cluster_again)
 {
-    (void)state;
     const int64_t lengths[] = { 15 * KAP_S, 90 * KAP_S, 10 * KAP_MINUTE };
     const int sizes[] = { 3, 10, 10, many };
     double worst = 0;
@@ -272,9 +261,8 @@ static void a_healed_partition_is_one_cluster_again(void **state)
     assert_true(worst <= 2.0);
 }
 
-static void a_cut_in_one_direction_is_survived(void **state)
+TEST(a_cut_in_one_direction_is_survived)
 {
-    (void)state;
     struct cluster *c = gathered(base_seed, 10);
     for (int i = 1; i < 5; i++)
         sim_cut(c->sim, 0, i);
@@ -285,9 +273,8 @@ static void a_cut_in_one_direction_is_survived(void **state)
     cluster_free(c);
 }
 
-static void a_member_comes_back_after_a_crash(void **state)
+TEST(a_member_comes_back_after_a_crash)
 {
-    (void)state;
     const int64_t downs[] = { 100 * KAP_MS, 3 * KAP_S, 9 * KAP_S, 60 * KAP_S };
     for (int i = 0; i < 8; i++) {
         struct cluster *c = gathered(base_seed + (uint64_t)i, 7);
@@ -310,9 +297,8 @@ static void a_member_comes_back_after_a_crash(void **state)
     }
 }
 
-static void who_leaves_is_left_and_not_failed(void **state)
+TEST(who_leaves_is_left_and_not_failed)
 {
-    (void)state;
     for (int new_address = 0; new_address < 2; new_address++) {
         struct cluster *c = gathered(base_seed, 10);
         cluster_leave(c, 4);
@@ -336,9 +322,8 @@ static bool somebody_is_ousted(void *cluster)
 }
 
 /* A copied data folder: two processes with one name. */
-static void of_two_with_one_name_the_first_stays(void **state)
+TEST(of_two_with_one_name_the_first_stays)
 {
-    (void)state;
     double worst = 0;
     for (int i = 0; i < 8; i++) {
         struct cluster *c = gathered(base_seed + (uint64_t)i, 6);
@@ -372,9 +357,8 @@ static void of_two_with_one_name_the_first_stays(void **state)
     print_message("of two members with one name one gives way after %.1f s at most\n", worst);
 }
 
-static void two_clusters_never_merge(void **state)
+TEST(two_clusters_never_merge)
 {
-    (void)state;
     struct cluster *c = cluster_new(base_seed, 8);
     for (int i = 4; i < 8; i++) {
         c->members[i].cluster_id = "two";
@@ -452,9 +436,8 @@ static void calm(struct cluster *c)
         cluster_join(c, i, (i + 1) % c->n);
 }
 
-static void after_any_faults_all_agree_again(void **state)
+TEST(after_any_faults_all_agree_again)
 {
-    (void)state;
     struct sim_counters sum = { 0 };
     for (uint64_t run = 0; run < chaos_runs; run++) {
         struct cluster *c = gathered(base_seed + run, run % 2 ? 24 : 5);
@@ -488,9 +471,8 @@ static double cpu_seconds(void)
 }
 
 /* Stock members send 2 datagrams and 212 bytes a second at any size; half as much again is the limit. */
-static void idle_traffic_is_small_and_an_hour_takes_seconds(void **state)
+TEST(idle_traffic_is_small_and_an_hour_takes_seconds)
 {
-    (void)state;
     struct cluster *c = gathered(base_seed, many);
     sim_run(c->sim, 30 * KAP_S);
     const struct sim_counters before = c->sim->counters;
@@ -522,9 +504,8 @@ static uint64_t run_hash(uint64_t seed)
     return hash;
 }
 
-static void the_same_seed_is_the_same_run(void **state)
+TEST(the_same_seed_is_the_same_run)
 {
-    (void)state;
     assert_true(run_hash(base_seed) == run_hash(base_seed));
     assert_true(run_hash(base_seed) != run_hash(base_seed + 1));
 }
@@ -561,7 +542,7 @@ static struct harm harm_without(struct kap_swim_faults faults, uint64_t seed)
     return harm;
 }
 
-static void a_missing_rule_is_noticed(void **state)
+TEST(a_missing_rule_is_noticed)
 {
     if (!SIM_MANY_RUNS)
         skip();
@@ -593,26 +574,5 @@ int main(int argc, char **argv)
     if (chaos_runs < 1000)
         cmocka_set_skip_filter("a_day_*");
     printf("KAP_SEED=%llu\n", (unsigned long long)base_seed);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(members_find_each_other),
-        cmocka_unit_test(news_of_tags_reach_all_in_time),
-        cmocka_unit_test(crashes_are_detected_in_time),
-        cmocka_unit_test(nobody_is_declared_dead_falsely_at_five_percent_loss),
-        cmocka_unit_test(a_day_at_five_percent_loss_kills_nobody),
-        cmocka_unit_test(twenty_percent_loss_does_not_break_the_cluster),
-        cmocka_unit_test(a_short_pause_is_no_failure),
-        cmocka_unit_test(slow_members_neither_fail_nor_accuse_falsely),
-        cmocka_unit_test(a_long_pause_is_one_failure_and_accuses_nobody),
-        cmocka_unit_test(a_healed_partition_is_one_cluster_again),
-        cmocka_unit_test(a_cut_in_one_direction_is_survived),
-        cmocka_unit_test(a_member_comes_back_after_a_crash),
-        cmocka_unit_test(who_leaves_is_left_and_not_failed),
-        cmocka_unit_test(of_two_with_one_name_the_first_stays),
-        cmocka_unit_test(two_clusters_never_merge),
-        cmocka_unit_test(after_any_faults_all_agree_again),
-        cmocka_unit_test(idle_traffic_is_small_and_an_hour_takes_seconds),
-        cmocka_unit_test(the_same_seed_is_the_same_run),
-        cmocka_unit_test(a_missing_rule_is_noticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

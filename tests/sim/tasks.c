@@ -3,10 +3,9 @@
 #include "members.h"
 
 #include "base/mem.h"
-#include <setjmp.h>
+#include "../unit/test.h"
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
 
 enum { HOSTS = 3, FEEDS = MEMBERS_BALANCER + 1 };
 
@@ -94,7 +93,7 @@ static bool run(uint64_t seed, bool verbose)
     return ok;
 }
 
-static void random_runs(void **state)
+TEST(random_runs)
 {
     const char *number = getenv("KAP_SEEDS");
     const uint64_t seed = getenv("KAP_SEED") ? sim_seed() : 1, n = number ? strtoull(number, NULL, 10) : 20;
@@ -105,25 +104,25 @@ static void random_runs(void **state)
 }
 
 /* A member takes a state just before a partition. The first window that it judges has raised an event on the other side already. */
-static void a_window_that_is_brought_does_not_follow_its_own_event(void **state)
+TEST(a_window_that_is_brought_does_not_follow_its_own_event)
 {
     assert_true(run(27200604, false));
 }
 
 /* The losing side of a partition has sent the events of a point that the winner gets only with the merge. */
-static void a_brought_point_does_not_repeat_its_event(void **state)
+TEST(a_brought_point_does_not_repeat_its_event)
 {
     assert_true(run(29542499, false));
 }
 
 /* Two members have a connection again just before the follower would lead alone, and between two heartbeats. */
-static void members_hear_each_other_soon_after_a_cut(void **state)
+TEST(members_hear_each_other_soon_after_a_cut)
 {
     assert_true(run(29218049, false));
 }
 
 /* The entries of its backlog are later than those of the other side's events, and its tasks read them after it has joined. */
-static void a_member_that_was_apart_repeats_no_alert_of_its_backlog(void **state)
+TEST(a_member_that_was_apart_repeats_no_alert_of_its_backlog)
 {
     const struct members_options o = { .real_tasks = true, .feed = MEMBERS_TELEGRAF, .members = 3, .flush_ns = KAP_S };
     struct members *m = members_new(1, &o);
@@ -153,12 +152,7 @@ static void a_member_that_was_apart_repeats_no_alert_of_its_backlog(void **state
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(a_member_that_was_apart_repeats_no_alert_of_its_backlog),
-                                        cmocka_unit_test(a_window_that_is_brought_does_not_follow_its_own_event),
-                                        cmocka_unit_test(a_brought_point_does_not_repeat_its_event),
-                                        cmocka_unit_test(members_hear_each_other_soon_after_a_cut),
-                                        cmocka_unit_test(random_runs) };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests_name("tasks", tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -13,8 +13,47 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-#define TEST(name) static void name(void **cmocka_state)
-#define RUN_TESTS(tests) cmocka_run_group_tests((tests), NULL, NULL)
+/* Defines a test and registers it for run_all_tests(). */
+#define TEST(name) TEST_WITH(name, NULL, NULL)
+
+/* The same, with functions that run before and after the test. They share *cmocka_state with it. */
+#define TEST_WITH(name, setup, teardown) \
+    static void name(void **cmocka_state); \
+    __attribute__((constructor)) static void register_test_##name(void) \
+    { \
+        add_test(__LINE__, (struct CMUnitTest)cmocka_unit_test_setup_teardown(name, setup, teardown)); \
+    } \
+    static void name(void **cmocka_state)
+
+#define TESTS_MAX 256
+
+static struct {
+    struct CMUnitTest tests[TESTS_MAX];
+    int lines[TESTS_MAX];
+    size_t n;
+} registered_tests;
+
+/* Keeps the tests sorted by line, because constructors run in no defined order. */
+static inline void add_test(int line, struct CMUnitTest test)
+{
+    if (registered_tests.n == TESTS_MAX) {
+        print_error("the file has more than %d tests\n", TESTS_MAX);
+        abort();
+    }
+    size_t i = registered_tests.n++;
+    for (; i > 0 && registered_tests.lines[i - 1] > line; i--) {
+        registered_tests.tests[i] = registered_tests.tests[i - 1];
+        registered_tests.lines[i] = registered_tests.lines[i - 1];
+    }
+    registered_tests.tests[i] = test;
+    registered_tests.lines[i] = line;
+}
+
+/* Runs the tests in the order of the file, and returns the number of failures. `before_all` and `after_all` may be NULL. */
+static inline int run_all_tests(CMFixtureFunction before_all, CMFixtureFunction after_all)
+{
+    return _cmocka_run_group_tests("tests", registered_tests.tests, registered_tests.n, before_all, after_all);
+}
 
 /* The call succeeds, else its message is shown. */
 #define OK(call, err) \

@@ -78,11 +78,5 @@ TEST(a_thread_hangs_when_it_neither_waits_nor_makes_progress)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_are_safe_in_json_and_in_a_log),
-        cmocka_unit_test(long_names_differ_by_their_hash),
-        cmocka_unit_test(work_ends_with_its_block),
-        cmocka_unit_test(a_thread_hangs_when_it_neither_waits_nor_makes_progress),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -46,7 +46,5 @@ TEST(what_is_no_range_is_named)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(ranges_end_where_they_say),
-                                        cmocka_unit_test(what_is_no_range_is_named) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -261,16 +261,5 @@ TEST(of_headers_with_one_name_the_last_counts)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_map_agrees_with_a_plain_table),
-        cmocka_unit_test(a_map_is_walked_in_order_of_insertion),
-        cmocka_unit_test(a_table_finds_what_is_in_it),
-        cmocka_unit_test(small_things_lie_close_together_and_give_their_pages_back),
-        cmocka_unit_test(a_heap_gives_the_smallest_and_forgets_from_the_middle),
-        cmocka_unit_test(an_arena_hands_out_zeroed_aligned_memory),
-        cmocka_unit_test(names_are_numbered_in_the_order_in_which_they_come),
-        cmocka_unit_test(of_headers_with_one_name_the_last_counts),
-        cmocka_unit_test(symbols_are_one_object_for_all_threads),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -117,14 +117,5 @@ TEST(mistakes_name_the_field)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fields_are_counted_as_the_reference_does),
-        cmocka_unit_test(the_next_time_is_later),
-        cmocka_unit_test(special_days),
-        cmocka_unit_test(schedules_are_in_local_time),
-        cmocka_unit_test(clocks_that_are_set_back_leave_no_gap),
-        cmocka_unit_test(clocks_that_are_set_forward_leave_no_gap),
-        cmocka_unit_test(mistakes_name_the_field),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -107,10 +107,5 @@ TEST(it_holds_both_long_texts)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_shows_what_goes_and_comes_with_its_surroundings),
-        cmocka_unit_test(it_holds_both_texts_and_as_many_equal_lines_as_can_be),
-        cmocka_unit_test(it_holds_both_long_texts),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

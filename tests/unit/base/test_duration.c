@@ -149,14 +149,5 @@ TEST(times_are_cut_to_units)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(influxql_durations_print_in_the_largest_exact_unit),
-        cmocka_unit_test(go_durations),
-        cmocka_unit_test(bad_durations_are_refused),
-        cmocka_unit_test(times_print_as_go_prints_them),
-        cmocka_unit_test(times_read_back),
-        cmocka_unit_test(times_are_cut_to_units),
-        cmocka_unit_test(time_zones_are_those_of_the_system),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

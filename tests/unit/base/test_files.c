@@ -81,14 +81,9 @@ TEST(no_file_is_taken_for_standard_output)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(links_stay_and_devices_are_never_replaced),
-        cmocka_unit_test(a_file_is_replaced_or_copied_wholly_or_not_at_all),
-        cmocka_unit_test(no_file_is_taken_for_standard_output),
-    };
     if (!mkdtemp(folder))
         return 1;
-    const int failed = RUN_TESTS(tests);
+    const int failed = run_all_tests(NULL, NULL);
     (void)rmdir(folder);
     return failed;
 }

@@ -51,9 +51,5 @@ TEST(data_stay_in_their_place_in_a_url)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(markup_of_data_is_text),
-        cmocka_unit_test(data_stay_in_their_place_in_a_url),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -50,9 +50,5 @@ TEST(a_text_that_is_too_long_is_refused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(parts_become_one_text),
-        cmocka_unit_test(a_text_that_is_too_long_is_refused),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

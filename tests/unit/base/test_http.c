@@ -2,10 +2,9 @@
 #include "alerts/notify/http_sink.h"
 
 #include "base/http.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 static size_t drop(char *p, size_t size, size_t n, void *ctx)
 {
@@ -38,7 +37,7 @@ static void set_environment(const char *lower, const char *upper, const char *no
 }
 
 /* Which requests reach the proxy: none is sent to another machine. */
-static void proxies(void **state)
+TEST(proxies)
 {
     struct http_sink *proxy = sink_open(0), *server = sink_open(0);
     char there[64], line[64], own[2][64];
@@ -75,7 +74,7 @@ static void proxies(void **state)
 }
 
 /* Lists as Go programs read them. */
-static void names_without_proxy(void **state)
+TEST(names_without_proxy)
 {
     static const struct {
         const char *list;
@@ -104,7 +103,7 @@ static void names_without_proxy(void **state)
     }
 }
 
-static void words_of_answers(void **state)
+TEST(words_of_answers)
 {
     static const char *const cases[][2] = {
         { "\n<!DOCTYPE HTML>\n<html><head><TITLE>\n502 Bad Gateway</TITLE></head><body>x", "502 Bad Gateway" },
@@ -118,7 +117,7 @@ static void words_of_answers(void **state)
 }
 
 /* What a Kubernetes secret or a block of YAML ends with is no part of a header, and never the end of all headers. */
-static void headers(void **state)
+TEST(headers)
 {
     struct http_sink *server = sink_open(0);
     char url[64];
@@ -136,11 +135,5 @@ static void headers(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(proxies),
-        cmocka_unit_test(names_without_proxy),
-        cmocka_unit_test(words_of_answers),
-        cmocka_unit_test(headers),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

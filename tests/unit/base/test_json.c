@@ -70,7 +70,5 @@ TEST(a_tree_of_one_value)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(a_tree_is_what_the_text_says),
-                                        cmocka_unit_test(a_tree_of_one_value) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

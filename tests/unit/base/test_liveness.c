@@ -59,10 +59,5 @@ TEST(a_later_message_overrides_a_report)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(two_signs_of_failure_are_needed),
-                                        cmocka_unit_test(tasks_move_when_gossip_declares_a_failure),
-                                        cmocka_unit_test(a_member_that_was_down_before_our_start_loses_its_tasks),
-                                        cmocka_unit_test(silence_counts_from_the_last_message),
-                                        cmocka_unit_test(a_later_message_overrides_a_report) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -64,11 +64,5 @@ TEST(locks_may_be_released_in_any_order)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(locks_are_taken_in_one_order),
-        cmocka_unit_test(two_locks_of_one_name_have_no_order),
-        cmocka_unit_test(each_lock_is_in_the_list),
-        cmocka_unit_test(locks_may_be_released_in_any_order),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

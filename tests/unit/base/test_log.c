@@ -29,7 +29,7 @@ static void report(struct kap_log_limit *limit, int n)
         kap_log_limited(limit, KAP_LOG_ERROR, "alert", "lost", kap_kv_i("i", i));
 }
 
-static void a_storm_is_a_few_lines(void **state)
+TEST(a_storm_is_a_few_lines)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_log_limit one = { 0 }, other = { 0 };
@@ -47,7 +47,7 @@ static void a_storm_is_a_few_lines(void **state)
     kap_log_unsubscribe(handle);
 }
 
-static void a_second_after_the_other(void **state)
+TEST(a_second_after_the_other)
 {
     struct kap_log_limit limit = { 0 };
     int64_t missed;
@@ -58,7 +58,7 @@ static void a_second_after_the_other(void **state)
         }
 }
 
-static void a_missing_folder_is_made(void **state)
+TEST(a_missing_folder_is_made)
 {
     char top[] = "/tmp/kap-log-XXXXXX";
     struct kap_error err;
@@ -89,7 +89,7 @@ static void log_to(int fd, const char *path, char *ret, size_t size)
 }
 
 /* `journalctl -p err` finds errors. Elsewhere lines begin with their time. */
-static void the_journal_gets_priorities(void **state)
+TEST(the_journal_gets_priorities)
 {
     char path[] = "/tmp/kap-log-XXXXXX", text[1000];
     struct stat st;
@@ -111,7 +111,7 @@ static void the_journal_gets_priorities(void **state)
     close(fd);
 }
 
-static void lines_may_be_json(void **state)
+TEST(lines_may_be_json)
 {
     char path[] = "/tmp/kap-log-XXXXXX", text[1000];
     struct kap_error err;
@@ -135,10 +135,5 @@ static void lines_may_be_json(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_storm_is_a_few_lines),   cmocka_unit_test(a_second_after_the_other),
-        cmocka_unit_test(a_missing_folder_is_made), cmocka_unit_test(the_journal_gets_priorities),
-        cmocka_unit_test(lines_may_be_json),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -103,11 +103,5 @@ TEST(a_call_after_the_end_is_refused_instead_of_hanging)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(calls_from_other_threads_run_and_are_waited_for),
-        cmocka_unit_test(the_thread_of_a_stopped_loop_can_join_a_caller),
-        cmocka_unit_test(a_loop_that_never_runs_releases_its_callers),
-        cmocka_unit_test(a_call_after_the_end_is_refused_instead_of_hanging),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

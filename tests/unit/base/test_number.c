@@ -192,7 +192,7 @@ TEST(what_is_no_number_is_refused)
 }
 
 /* Of Go's math.Pow; C libraries give another last bit for all of them. */
-static void powers_have_the_digits_of_go(void **state)
+TEST(powers_have_the_digits_of_go)
 {
     static const double cases[][3] = {
         { 0x1.5441371d9a55dp-1, -3, 0x1.b41f0bde9a2fap+1 },   { 0x1.44419db79420ap-3, 18, 0x1.19aa2e94bb8fdp-48 },
@@ -208,7 +208,7 @@ static void powers_have_the_digits_of_go(void **state)
 }
 
 /* Tiny bases take the general way. A factor that is a power of two changes no digit. */
-static void small_powers_have_the_digits_of_scaled_ones(void **state)
+TEST(small_powers_have_the_digits_of_scaled_ones)
 {
     struct kap_random r;
     kap_random_seed(&r, 1);
@@ -221,17 +221,5 @@ static void small_powers_have_the_digits_of_scaled_ones(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(json_numbers_are_the_shortest_with_late_exponents),
-        cmocka_unit_test(strconv_verbs),
-        cmocka_unit_test(the_fast_way_finds_the_digits_that_the_slow_one_finds),
-        cmocka_unit_test(integers_of_each_length_agree_with_printf),
-        cmocka_unit_test(numbers_with_few_decimals_keep_their_zeros),
-        cmocka_unit_test(random_doubles_read_back),
-        cmocka_unit_test(parsing_agrees_with_strtod),
-        cmocka_unit_test(what_is_no_number_is_refused),
-        cmocka_unit_test(powers_have_the_digits_of_go),
-        cmocka_unit_test(small_powers_have_the_digits_of_scaled_ones),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -31,6 +31,5 @@ TEST(sizes_as_people_write_them)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(sizes_as_people_write_them) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

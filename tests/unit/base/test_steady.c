@@ -84,6 +84,5 @@ TEST(a_damaged_note_is_none)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(goes_on_evenly), cmocka_unit_test(a_damaged_note_is_none) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

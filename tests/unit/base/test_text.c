@@ -217,19 +217,5 @@ TEST(log_lines_are_logfmt)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(json_is_written_as_go_writes_it),
-        cmocka_unit_test(json_escapes_wherever_they_stand),
-        cmocka_unit_test(a_hash_of_pieces_is_that_of_the_whole),
-        cmocka_unit_test(globs_match_as_path_match_does),
-        cmocka_unit_test(texts_are_cut_between_characters),
-        cmocka_unit_test(case_of_letters_may_not_matter),
-        cmocka_unit_test(errors_read_from_the_outside_in),
-        cmocka_unit_test(buffers_stop_at_their_limit),
-        cmocka_unit_test(hints_are_close_names_only),
-        cmocka_unit_test(utf8_goes_both_ways),
-        cmocka_unit_test(uuids_are_version_4),
-        cmocka_unit_test(log_lines_are_logfmt),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

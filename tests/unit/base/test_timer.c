@@ -130,12 +130,5 @@ TEST(a_run_plans_the_next_one_and_a_stopped_timer_ignores_requests)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_pool_keeps_to_its_threads_and_runs_all_jobs_before_it_ends),
-        cmocka_unit_test(a_pool_of_one_thread_keeps_the_order),
-        cmocka_unit_test(timers_that_wait_delay_no_other),
-        cmocka_unit_test(requests_during_a_run_make_one_further_run),
-        cmocka_unit_test(a_run_plans_the_next_one_and_a_stopped_timer_ignores_requests),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -76,11 +76,5 @@ TEST(a_name_is_read_to_its_last_character)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(is_as_far_ahead_as_the_c_library_says),
-        cmocka_unit_test(changes_at_the_second),
-        cmocka_unit_test(what_is_no_zone_is_refused),
-        cmocka_unit_test(a_name_is_read_to_its_last_character),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -100,8 +100,5 @@ TEST(no_character_is_left_unread)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(mistakes_are_named),
-                                        cmocka_unit_test(the_parts_are_found_and_a_second_url_is_refused),
-                                        cmocka_unit_test(no_character_is_left_unread) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

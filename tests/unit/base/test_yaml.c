@@ -261,18 +261,5 @@ TEST(files_that_are_written_read_the_same)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(yaml_becomes_json),
-        cmocka_unit_test(plain_scalars_have_the_types_of_yaml_1_1),
-        cmocka_unit_test(json_is_read_as_json),
-        cmocka_unit_test(some_members_are_texts_whatever_they_look_like),
-        cmocka_unit_test(aliases_and_merges_are_followed),
-        cmocka_unit_test(bad_yaml_is_refused_with_its_place),
-        cmocka_unit_test(rows_that_look_empty_are),
-        cmocka_unit_test(files_that_were_put_together_have_one_mark),
-        cmocka_unit_test(a_small_text_does_not_become_a_large_tree),
-        cmocka_unit_test(json_comes_back_from_yaml),
-        cmocka_unit_test(files_that_are_written_read_the_same),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

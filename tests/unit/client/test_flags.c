@@ -55,9 +55,5 @@ TEST(unknown_ones_and_missing_values_are_named)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(flags_stand_anywhere),
-        cmocka_unit_test(unknown_ones_and_missing_values_are_named),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

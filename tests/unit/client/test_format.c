@@ -218,18 +218,5 @@ TEST(flags_are_read_as_go_reads_them)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(members_look_as_in_the_guide),
-        cmocka_unit_test(a_column_grows_to_its_longest_cell_and_one),
-        cmocka_unit_test(lists_have_the_columns_that_scripts_know),
-        cmocka_unit_test(a_task_is_shown_whole),
-        cmocka_unit_test(the_dearest_task_stands_first),
-        cmocka_unit_test(a_template_marks_what_it_needs),
-        cmocka_unit_test(events_of_a_topic_stand_in_the_order_of_time),
-        cmocka_unit_test(ingress_is_sorted),
-        cmocka_unit_test(cells_stay_in_their_column),
-        cmocka_unit_test(widths_count_characters),
-        cmocka_unit_test(flags_are_read_as_go_reads_them),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -163,10 +163,5 @@ TEST(what_is_special_is_escaped)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_client_makes_many_calls),       cmocka_unit_test(credentials_of_the_url_are_sent),
-        cmocka_unit_test(failures_say_what_the_server_said), cmocka_unit_test(an_answer_is_followed_piece_by_piece),
-        cmocka_unit_test(what_is_special_is_escaped),
-    };
-    return cmocka_run_group_tests(tests, start, stop);
+    return run_all_tests(start, stop);
 }

@@ -6,14 +6,12 @@
 #include "base/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "lang/pipeline/handler.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 /* A service of which there may be several, one of them the default. */
 struct chat {
@@ -85,7 +83,7 @@ static struct kap_config *load(const char *text, const char *const *env)
     return c;
 }
 
-static void an_empty_file_gives_the_defaults(void **state)
+TEST(an_empty_file_gives_the_defaults)
 {
     struct kap_config *c = load("", NULL);
     const struct kap_config_root *root = kap_config_section(c, "");
@@ -104,7 +102,7 @@ static void an_empty_file_gives_the_defaults(void **state)
     kap_config_free(c);
 }
 
-static void the_file_wins_over_defaults_and_the_environment_over_the_file(void **state)
+TEST(the_file_wins_over_defaults_and_the_environment_over_the_file)
 {
     const char *const env[] = { "KAPACITOR_HOSTNAME=env",
                                 "KAPACITOR_HTTP_LOG_ENABLED=false",
@@ -154,7 +152,7 @@ static void the_file_wins_over_defaults_and_the_environment_over_the_file(void *
     kap_config_free(c);
 }
 
-static void a_wrong_value_names_file_line_and_key(void **state)
+TEST(a_wrong_value_names_file_line_and_key)
 {
     static const struct {
         const char *text, *message;
@@ -188,7 +186,7 @@ static void a_wrong_value_names_file_line_and_key(void **state)
 }
 
 /* The official sample of Kapacitor 1.7 has a text where the server wants a list. */
-static void one_text_is_a_list_of_one(void **state)
+TEST(one_text_is_a_list_of_one)
 {
     struct kap_config *c = NULL;
     struct kap_error err = { 0 };
@@ -204,7 +202,7 @@ static void one_text_is_a_list_of_one(void **state)
     kap_config_free(c);
 }
 
-static void a_hostname_is_a_name(void **state)
+TEST(a_hostname_is_a_name)
 {
     static const struct {
         const char *text;
@@ -221,7 +219,7 @@ static void a_hostname_is_a_name(void **state)
     }
 }
 
-static void what_is_not_known_is_noted_and_refused_in_strict_mode(void **state)
+TEST(what_is_not_known_is_noted_and_refused_in_strict_mode)
 {
     const char *text = "[http]\nbind-adress = ':1'\n[slak]\n[kubernetes]\nin-cluster = true\n[talk]\nenabled = false\n";
     struct kap_config *c = load(text, NULL);
@@ -246,7 +244,7 @@ static void what_is_not_known_is_noted_and_refused_in_strict_mode(void **state)
 }
 
 /* Valid settings with which no alert can arrive cause a note at the start, also in strict mode. */
-static void addresses_that_take_nothing_are_noted(void **state)
+TEST(addresses_that_take_nothing_are_noted)
 {
     static const struct {
         const char *text, *note;
@@ -277,7 +275,7 @@ static void addresses_that_take_nothing_are_noted(void **state)
 }
 
 /* Public files that once were the stock server's own, and what it writes for "none". */
-static void files_of_other_versions_start_without_a_warning(void **state)
+TEST(files_of_other_versions_start_without_a_warning)
 {
     struct kap_config *c = load("httppost = []\nhostname = 'h'\ntoken = ''\nreporting-disabled = false\n"
                                 "[reporting]\nenterprise-url = 'https://x'\nstats-interval = '1m'\n",
@@ -291,7 +289,7 @@ static void files_of_other_versions_start_without_a_warning(void **state)
     kap_config_free(c);
 }
 
-static void what_is_printed_reads_back_the_same(void **state)
+TEST(what_is_printed_reads_back_the_same)
 {
     struct kap_config *c = load(
         "hostname = \"a\\\"b\\\\\"\n[[httppost]]\nendpoint='e'\nheaders={\"X Y\"='1'}\n[stats]\n"
@@ -319,7 +317,7 @@ static bool show(const struct kap_config *c, size_t element, struct kap_buf *opt
     return kap_config_show(c, "httppost", element, &o, &r);
 }
 
-static void secrets_are_shown_as_booleans(void **state)
+TEST(secrets_are_shown_as_booleans)
 {
     struct kap_config *c = load("[[httppost]]\nendpoint='e'\nurl='http://x'\nbasic-auth={username='u',password='p'}\n",
                                 NULL);
@@ -333,7 +331,7 @@ static void secrets_are_shown_as_booleans(void **state)
     kap_config_free(c);
 }
 
-static void secrets_within_urls_and_headers_are_hidden(void **state)
+TEST(secrets_within_urls_and_headers_are_hidden)
 {
     static const char *const urls[][2] = {
         { "http://u:pw@h:1/a?b=c", "http://u:xxxxx@h:1/a?b=c" },
@@ -365,7 +363,7 @@ static void secrets_within_urls_and_headers_are_hidden(void **state)
     kap_config_free(c);
 }
 
-static void addresses_for_others(void **state)
+TEST(addresses_for_others)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_config_advertise(KAP_STR(""), KAP_STR(":9090"), KAP_STR("serverA"), &b);
@@ -378,7 +376,7 @@ static void addresses_for_others(void **state)
     assert_string_equal(b.p, "h:9091");
 }
 
-static void a_missing_file_is_named(void **state)
+TEST(a_missing_file_is_named)
 {
     static const char *const env[] = { "KAPACITOR_CONFIG_PATH=/nowhere/k.conf", NULL };
     const struct kap_config_args args = { .env = env };
@@ -388,7 +386,7 @@ static void a_missing_file_is_named(void **state)
     assert_string_equal(err.msg, "configuration file: open /nowhere/k.conf: No such file or directory");
 }
 
-static void the_command_line_wins(void **state)
+TEST(the_command_line_wins)
 {
     static const char *const env[] = { "HOME=/nowhere", "KAPACITOR_HOSTNAME=env", NULL };
     const struct kap_config_args args = { .env = env, .hostname = "flag", .path = file("") };
@@ -400,7 +398,7 @@ static void the_command_line_wins(void **state)
     kap_config_free(c);
 }
 
-static void influxdb_sections_are_checked(void **state)
+TEST(influxdb_sections_are_checked)
 {
     static const struct {
         const char *line, *message;
@@ -427,7 +425,7 @@ static void influxdb_sections_are_checked(void **state)
     kap_config_free(load("[[influxdb]]\n  name = \"\u00fcber-1.a_b\"\n", NULL));
 }
 
-static void an_enabled_service_has_what_it_needs(void **state)
+TEST(an_enabled_service_has_what_it_needs)
 {
     struct kap_config *c = NULL;
     struct kap_error err = { 0 };
@@ -437,7 +435,7 @@ static void an_enabled_service_has_what_it_needs(void **state)
     kap_config_free(load("[[chat]]\n  enabled = true\n  url = \"http://a\"\n", NULL));
 }
 
-static void the_default_of_several_is_the_one_that_says_so(void **state)
+TEST(the_default_of_several_is_the_one_that_says_so)
 {
     size_t n;
     struct kap_config *c = load("", NULL);
@@ -453,7 +451,7 @@ static void the_default_of_several_is_the_one_that_says_so(void **state)
     kap_config_free(c);
 }
 
-static void several_influxdbs_are_on_when_they_say_so(void **state)
+TEST(several_influxdbs_are_on_when_they_say_so)
 {
     size_t n;
     struct kap_config *c = load("[[influxdb]]\n  name = \"a\"\n", NULL);
@@ -489,7 +487,7 @@ static enum kap_status load_real(const char *text, struct kap_config **ret, stru
 }
 
 /* As `echo TOKEN | base64` writes it into a Kubernetes secret. A template of many lines keeps its last line end. */
-static void a_line_end_is_no_part_of_a_secret(void **state)
+TEST(a_line_end_is_no_part_of_a_secret)
 {
     const char *const env[] = { "KAPACITOR_INFLUXDB_0_TOKEN=abc\n", "KAPACITOR_INFLUXDB_0_URLS_0=http://b\r\n", NULL };
     struct kap_config *c = load(
@@ -508,7 +506,7 @@ static void a_line_end_is_no_part_of_a_secret(void **state)
     kap_config_free(c);
 }
 
-static void an_endpoint_of_the_file_says_where_it_sends_to(void **state)
+TEST(an_endpoint_of_the_file_says_where_it_sends_to)
 {
     struct kap_config *c = NULL;
     struct kap_error err = { 0 };
@@ -520,7 +518,7 @@ static void an_endpoint_of_the_file_says_where_it_sends_to(void **state)
     assert_string_equal(err.msg, "[[httppost]]: must specify url");
 }
 
-static void secrets_come_from_files(void **state)
+TEST(secrets_come_from_files)
 {
     static const char secret[] = "/tmp/kap-config-secret", keys[] = "/tmp/kap-config-keys",
                       headers[] = "/tmp/kap-config-headers";
@@ -563,7 +561,7 @@ static void secrets_come_from_files(void **state)
     unlink(headers);
 }
 
-static void mistakes_show_when_the_file_is_read(void **state)
+TEST(mistakes_show_when_the_file_is_read)
 {
     static const char *const bad[][2] = {
         { "[http]\nbind-address = '9092'", "[http]: bind-address \"9092\" has no port from 0 to 65535" },
@@ -618,7 +616,7 @@ static void mistakes_show_when_the_file_is_read(void **state)
     }
 }
 
-static void misspelt_variables_are_named(void **state)
+TEST(misspelt_variables_are_named)
 {
     const char *const env[] = { "KAPACITOR_HTTP_BIND_ADRESS=:1",
                                 "KAPACITOR_HOSTNAME=a",
@@ -637,7 +635,7 @@ static void misspelt_variables_are_named(void **state)
     kap_config_free(c);
 }
 
-static void printed_secrets_of_files_are_their_files(void **state)
+TEST(printed_secrets_of_files_are_their_files)
 {
     char secret[] = "/tmp/kap-secret-XXXXXX";
     const int fd = mkstemp(secret);
@@ -658,31 +656,5 @@ static void printed_secrets_of_files_are_their_files(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_file_gives_the_defaults),
-        cmocka_unit_test(the_file_wins_over_defaults_and_the_environment_over_the_file),
-        cmocka_unit_test(a_wrong_value_names_file_line_and_key),
-        cmocka_unit_test(a_hostname_is_a_name),
-        cmocka_unit_test(what_is_not_known_is_noted_and_refused_in_strict_mode),
-        cmocka_unit_test(addresses_that_take_nothing_are_noted),
-        cmocka_unit_test(files_of_other_versions_start_without_a_warning),
-        cmocka_unit_test(what_is_printed_reads_back_the_same),
-        cmocka_unit_test(secrets_are_shown_as_booleans),
-        cmocka_unit_test(secrets_within_urls_and_headers_are_hidden),
-        cmocka_unit_test(addresses_for_others),
-        cmocka_unit_test(a_missing_file_is_named),
-        cmocka_unit_test(the_command_line_wins),
-        cmocka_unit_test(influxdb_sections_are_checked),
-        cmocka_unit_test(an_enabled_service_has_what_it_needs),
-        cmocka_unit_test(the_default_of_several_is_the_one_that_says_so),
-        cmocka_unit_test(several_influxdbs_are_on_when_they_say_so),
-        cmocka_unit_test(a_line_end_is_no_part_of_a_secret),
-        cmocka_unit_test(an_endpoint_of_the_file_says_where_it_sends_to),
-        cmocka_unit_test(secrets_come_from_files),
-        cmocka_unit_test(mistakes_show_when_the_file_is_read),
-        cmocka_unit_test(one_text_is_a_list_of_one),
-        cmocka_unit_test(misspelt_variables_are_named),
-        cmocka_unit_test(printed_secrets_of_files_are_their_files),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -1,13 +1,11 @@
 #include "base/buf.h"
 #include "config/toml.h"
+#include "test.h"
 
 #include <math.h>
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 static struct kap_toml *parse(struct kap_arena *a, const char *text)
 {
@@ -26,7 +24,7 @@ static struct kap_toml *get(const struct kap_toml *t, const char *key)
     return v;
 }
 
-static void reads_every_kind(void **state)
+TEST(reads_every_kind)
 {
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
     const struct kap_toml *t = parse(a, "# comment\r\n"
@@ -57,7 +55,7 @@ static void reads_every_kind(void **state)
     assert_int_equal(get(t, "1")->i, 3);
 }
 
-static void reads_what_kapacitor_reads(void **state)
+TEST(reads_what_kapacitor_reads)
 {
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
     const struct kap_toml *t = parse(a, "a = 0755\nb = {c = 1, d = 007.5, }\n");
@@ -65,7 +63,7 @@ static void reads_what_kapacitor_reads(void **state)
     assert_true(get(get(t, "b"), "d")->f == 7.5);
 }
 
-static void reads_multi_line_strings(void **state)
+TEST(reads_multi_line_strings)
 {
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
     const struct kap_toml *t = parse(a, "a = \"\"\"\nRoses\n  are \\\n     red\"\"\"\nb = '''\nC:\\x\n'y' '''\n"
@@ -77,7 +75,7 @@ static void reads_multi_line_strings(void **state)
     assert_int_equal(get(t, "e")->s.n, 0);
 }
 
-static void reads_tables_and_arrays(void **state)
+TEST(reads_tables_and_arrays)
 {
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
     const struct kap_toml *t = parse(a, "[a.b]\nx = [1, [2, 3], # c\n 'y',\n]\n[a]\nz.q = 1\nz.r = {k = 1, m.n = 2}\n"
@@ -96,7 +94,7 @@ static void reads_tables_and_arrays(void **state)
     assert_int_equal(s->items[1]->column, 3);
 }
 
-static void names_the_place_of_a_mistake(void **state)
+TEST(names_the_place_of_a_mistake)
 {
     static const struct {
         const char *text, *message;
@@ -144,7 +142,7 @@ static void names_the_place_of_a_mistake(void **state)
     }
 }
 
-static void nesting_has_a_limit(void **state)
+TEST(nesting_has_a_limit)
 {
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -159,10 +157,5 @@ static void nesting_has_a_limit(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(reads_every_kind),        cmocka_unit_test(reads_multi_line_strings),
-        cmocka_unit_test(reads_tables_and_arrays), cmocka_unit_test(names_the_place_of_a_mistake),
-        cmocka_unit_test(nesting_has_a_limit),     cmocka_unit_test(reads_what_kapacitor_reads),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

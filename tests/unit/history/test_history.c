@@ -139,7 +139,7 @@ static struct seen look(struct kap_history *h, struct kap_history_query q, int l
     return seen;
 }
 
-TEST(all_of_it_comes_back_the_newest_first)
+TEST_WITH(all_of_it_comes_back_the_newest_first, make_test_dir, drop_test_dir)
 {
     struct kap_journal *j = open_journal();
     struct kap_history *h = kap_history_new(j, NULL, "");
@@ -245,7 +245,7 @@ static void old_delivery(struct kap_journal *j, uint8_t version, int i)
     kap_tags_unref(s.tags);
 }
 
-TEST(records_of_earlier_versions_are_read)
+TEST_WITH(records_of_earlier_versions_are_read, make_test_dir, drop_test_dir)
 {
     struct kap_journal *j = open_journal();
     for (int i = 0; i < 20; i++) {
@@ -264,7 +264,7 @@ TEST(records_of_earlier_versions_are_read)
 }
 
 /* What is cut off or makes no sense is passed over. */
-TEST(damaged_records_end_nothing)
+TEST_WITH(damaged_records_end_nothing, make_test_dir, drop_test_dir)
 {
     struct kap_journal *j = open_journal();
     struct kap_history *h = kap_history_new(j, NULL, "");
@@ -283,10 +283,5 @@ TEST(damaged_records_end_nothing)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(all_of_it_comes_back_the_newest_first, make_test_dir, drop_test_dir),
-        cmocka_unit_test_setup_teardown(records_of_earlier_versions_are_read, make_test_dir, drop_test_dir),
-        cmocka_unit_test_setup_teardown(damaged_records_end_nothing, make_test_dir, drop_test_dir),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -93,7 +93,5 @@ TEST(what_was_known_before_is_an_alert)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(numbers_outlive_the_history),
-                                        cmocka_unit_test(what_was_known_before_is_an_alert) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

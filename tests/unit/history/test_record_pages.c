@@ -206,7 +206,5 @@ TEST(damaged_pages_end_nothing)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(each_record_is_stored_once),
-                                        cmocka_unit_test(damaged_pages_end_nothing) };
-    return cmocka_run_group_tests(tests, make_test_dir, drop_test_dir);
+    return run_all_tests(make_test_dir, drop_test_dir);
 }

@@ -216,19 +216,5 @@ TEST(what_is_no_calendar)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(repeated_entries_with_exceptions_and_changes),
-        cmocka_unit_test(times_without_a_zone),
-        cmocka_unit_test(exceptions_of_whole_days),
-        cmocka_unit_test(a_week_ends_when_the_next_begins_across_a_change_of_the_clocks),
-        cmocka_unit_test(periods),
-        cmocka_unit_test(changes_of_all_later_repetitions),
-        cmocka_unit_test(the_highest_sequence_counts),
-        cmocka_unit_test(what_is_not_understood_is_a_problem),
-        cmocka_unit_test(a_limit_is_reported_and_spares_the_other_entries),
-        cmocka_unit_test(each_date_of_a_long_line_counts),
-        cmocka_unit_test(other_spellings_of_a_file),
-        cmocka_unit_test(what_is_no_calendar),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

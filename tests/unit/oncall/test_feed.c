@@ -64,8 +64,5 @@ TEST(shifts_keep_their_beginnings)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(shifts_keep_their_beginnings),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

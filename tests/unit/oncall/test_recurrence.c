@@ -102,11 +102,5 @@ TEST(dates_are_those_of_the_civil_calendar)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_part_of_a_rule),
-        cmocka_unit_test(mistakes_are_refused),
-        cmocka_unit_test(repetitions_are_counted_from_the_start),
-        cmocka_unit_test(dates_are_those_of_the_civil_calendar),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

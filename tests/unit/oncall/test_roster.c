@@ -128,9 +128,5 @@ TEST(the_highest_priority_of_overlapping_entries_counts)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(titles_and_attendees),
-        cmocka_unit_test(the_highest_priority_of_overlapping_entries_counts),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

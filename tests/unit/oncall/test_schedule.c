@@ -231,11 +231,5 @@ TEST(mistakes_are_named)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(each_minute_around_the_changes_of_summer_time),
-                                        cmocka_unit_test(the_last_rotation_that_applies_counts),
-                                        cmocka_unit_test(several_changes_and_hours),
-                                        cmocka_unit_test(stored_texts_that_are_refused_now_keep_their_meaning),
-                                        cmocka_unit_test(keys_are_not_case_sensitive),
-                                        cmocka_unit_test(mistakes_are_named) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -3,20 +3,19 @@
 #define KAP_TESTS_STORE_DIR_H
 
 #include "base/mem.h"
+#include "test.h"
 #include <dirent.h>
 #include <ftw.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <setjmp.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 static char test_dir[64];
 

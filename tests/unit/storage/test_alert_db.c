@@ -67,7 +67,7 @@ static int64_t now(void)
     return t.tv_sec * 1000000000L + t.tv_nsec;
 }
 
-static void test_an_event_lives_until_it_is_complete(void **state)
+TEST_WITH(test_an_event_lives_until_it_is_complete, make_test_dir, drop_test_dir)
 {
     struct kap_alert_db *db = open_db();
     kap_alert_db_put_event(db, key(1), KAP_STR("m1"), KAP_STR("b1"), two, 2, NULL, NULL, 0);
@@ -84,7 +84,7 @@ static void test_an_event_lives_until_it_is_complete(void **state)
     kap_alert_db_close(db);
 }
 
-static void test_a_mark_may_come_before_its_event(void **state)
+TEST_WITH(test_a_mark_may_come_before_its_event, make_test_dir, drop_test_dir)
 {
     struct kap_alert_db *db = open_db();
     kap_alert_db_done(db, key(1), two[0], now(), NULL, NULL, 0);
@@ -137,18 +137,18 @@ static void events_that_end(bool written)
     kap_alert_db_close(db);
 }
 
-static void test_events_that_end_early(void **state)
+TEST_WITH(test_events_that_end_early, make_test_dir, drop_test_dir)
 {
     events_that_end(false);
 }
 
-static void test_events_that_end_late(void **state)
+TEST_WITH(test_events_that_end_late, make_test_dir, drop_test_dir)
 {
     events_that_end(true);
 }
 
 /* Its row changes after it came to the file, before, or both. */
-static void test_events_that_change_go(void **state)
+TEST_WITH(test_events_that_change_go, make_test_dir, drop_test_dir)
 {
     struct kap_alert_db *db = open_db();
     for (unsigned i = 0; i < 8; i++) {
@@ -164,7 +164,7 @@ static void test_events_that_change_go(void **state)
     kap_alert_db_close(db);
 }
 
-static void test_dead_letters_stay_until_they_are_dropped(void **state)
+TEST_WITH(test_dead_letters_stay_until_they_are_dropped, make_test_dir, drop_test_dir)
 {
     struct kap_alert_db *db = open_db();
     struct kap_error err;
@@ -189,7 +189,7 @@ static void test_dead_letters_stay_until_they_are_dropped(void **state)
 }
 
 /* As version 2 of its schema had it. */
-static void test_older_files(void **state)
+TEST_WITH(test_older_files, make_test_dir, drop_test_dir)
 {
     char path[256];
     sqlite3 *old;
@@ -224,13 +224,13 @@ static void test_older_files(void **state)
 }
 
 /* The program that wrote a file finds it beside the one that was migrated. */
-static void test_a_copy_of_an_older_file_is_kept(void **state)
+TEST_WITH(test_a_copy_of_an_older_file_is_kept, make_test_dir, drop_test_dir)
 {
     char path[256];
     sqlite3 *copy;
     sqlite3_stmt *st;
     snprintf(path, sizeof path, "%s/alert.db.version-2", test_dir);
-    test_older_files(state);
+    test_older_files(cmocka_state);
     assert_int_equal(sqlite3_open_v2(path, &copy, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
     assert_int_equal(sqlite3_prepare_v2(copy,
                                         "SELECT count(*) FROM delivered, pragma_user_version WHERE user_version = 2",
@@ -242,7 +242,7 @@ static void test_a_copy_of_an_older_file_is_kept(void **state)
     sqlite3_close(copy);
 }
 
-static void test_topic_states(void **state)
+TEST_WITH(test_topic_states, make_test_dir, drop_test_dir)
 {
     struct kap_alert_db *db = open_db();
     kap_alert_db_put_state(db, KAP_STR("t1"), KAP_STR("b"), 1, KAP_STR("x"));
@@ -259,17 +259,5 @@ static void test_topic_states(void **state)
 
 int main(void)
 {
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, make_test_dir, drop_test_dir)
-    const struct CMUnitTest tests[] = {
-        TEST(test_an_event_lives_until_it_is_complete),
-        TEST(test_a_mark_may_come_before_its_event),
-        TEST(test_events_that_end_early),
-        TEST(test_events_that_end_late),
-        TEST(test_events_that_change_go),
-        TEST(test_dead_letters_stay_until_they_are_dropped),
-        TEST(test_older_files),
-        TEST(test_a_copy_of_an_older_file_is_kept),
-        TEST(test_topic_states),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -76,9 +76,5 @@ TEST(a_backup_of_an_earlier_version_has_none)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(open_alerts_come_along),
-        cmocka_unit_test(a_backup_of_an_earlier_version_has_none),
-    };
-    return cmocka_run_group_tests(tests, make_test_dir, drop_test_dir);
+    return run_all_tests(make_test_dir, drop_test_dir);
 }

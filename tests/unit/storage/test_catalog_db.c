@@ -18,7 +18,7 @@ static void backup(void *ctx, const struct kap_catalog_row *r, int64_t wall_ns)
     row(ctx, r);
 }
 
-static void test_round_trip(void **state)
+TEST_WITH(test_round_trip, make_test_dir, drop_test_dir)
 {
     struct kap_error err;
     struct kap_catalog_db *db;
@@ -57,8 +57,5 @@ static void test_round_trip(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_round_trip, make_test_dir, drop_test_dir),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

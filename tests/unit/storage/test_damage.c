@@ -42,7 +42,7 @@ static void expect_copy(const char *name, const char *content)
     assert_string_equal(text, content);
 }
 
-static void test_a_copy_is_kept_once_and_reported_until_it_is_deleted(void **state)
+TEST_WITH(test_a_copy_is_kept_once_and_reported_until_it_is_deleted, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db"), *folder = test_path("damaged");
     kap_damage_begin(test_dir);
@@ -61,7 +61,7 @@ static void test_a_copy_is_kept_once_and_reported_until_it_is_deleted(void **sta
     assert_int_equal(count_reports(), 0);
 }
 
-static void test_a_file_is_moved_or_was_missing(void **state)
+TEST_WITH(test_a_file_is_moved_or_was_missing, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *folder = test_path("audit"), *path = test_path("audit/1"), *missing = test_path("gone");
     kap_damage_begin(test_dir);
@@ -74,7 +74,7 @@ static void test_a_file_is_moved_or_was_missing(void **state)
     assert_int_equal(count_reports(), 2);
 }
 
-static void test_the_number_of_reports_is_limited(void **state)
+TEST_WITH(test_the_number_of_reports_is_limited, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db"), *pattern = test_path("damaged/*");
     glob_t found;
@@ -93,7 +93,7 @@ static void test_the_number_of_reports_is_limited(void **state)
 }
 
 /* The last test: such a report stays until the process ends. */
-static void test_damage_is_reported_while_the_disk_is_full(void **state)
+TEST_WITH(test_damage_is_reported_while_the_disk_is_full, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     kap_damage_begin(test_dir);
@@ -107,12 +107,5 @@ static void test_damage_is_reported_while_the_disk_is_full(void **state)
 
 int main(void)
 {
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, make_test_dir, drop_test_dir)
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_copy_is_kept_once_and_reported_until_it_is_deleted),
-        TEST(test_a_file_is_moved_or_was_missing),
-        TEST(test_the_number_of_reports_is_limited),
-        TEST(test_damage_is_reported_while_the_disk_is_full),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -66,7 +66,7 @@ static int count(struct kap_db *db)
     return n;
 }
 
-static void test_groups_and_answers(void **state)
+TEST_WITH(test_groups_and_answers, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_error err;
@@ -85,7 +85,7 @@ static void test_groups_and_answers(void **state)
     kap_db_close(db);
 }
 
-static void test_an_operation_fails_alone_and_whole(void **state)
+TEST_WITH(test_an_operation_fails_alone_and_whole, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_error err;
@@ -102,7 +102,7 @@ static void test_an_operation_fails_alone_and_whole(void **state)
     kap_db_close(db);
 }
 
-static void test_migrates_and_refuses_newer(void **state)
+TEST_WITH(test_migrates_and_refuses_newer, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_error err;
@@ -121,7 +121,7 @@ static void test_migrates_and_refuses_newer(void **state)
 }
 
 /* The log beside a database holds the same secrets. */
-static void test_nobody_else_may_read_it(void **state)
+TEST_WITH(test_nobody_else_may_read_it, make_test_dir, drop_test_dir)
 {
     static const char *const names[] = { "t.db", "t.db-wal" };
     char path[2][PATH_MAX];
@@ -142,7 +142,7 @@ static void test_nobody_else_may_read_it(void **state)
     }
 }
 
-static void test_damaged_and_locked_files_are_named(void **state)
+TEST_WITH(test_damaged_and_locked_files_are_named, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_error err;
@@ -160,7 +160,7 @@ static void test_damaged_and_locked_files_are_named(void **state)
 
 /* The child reports each answered write on a pipe and is killed in the middle: all that was reported must be
  * there. */
-static void test_answered_writes_survive_a_kill(void **state)
+TEST_WITH(test_answered_writes_survive_a_kill, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_error err;
@@ -210,7 +210,7 @@ static bool turns(struct kap_db *db, bool failing)
 
 /* The disk is full (simulated by a limit of the file size), then it is not: callers that wait get an error, and all
  * other operations are done later, in their order. */
-static void a_full_disk_is_reported_and_got_over(void **state)
+TEST_WITH(a_full_disk_is_reported_and_got_over, make_test_dir, drop_test_dir)
 {
     struct kap_db *db = NULL;
     struct kap_error err;
@@ -265,12 +265,5 @@ static void a_full_disk_is_reported_and_got_over(void **state)
 
 int main(void)
 {
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, make_test_dir, drop_test_dir)
-    const struct CMUnitTest tests[] = {
-        TEST(a_full_disk_is_reported_and_got_over),    TEST(test_groups_and_answers),
-        TEST(test_an_operation_fails_alone_and_whole), TEST(test_migrates_and_refuses_newer),
-        TEST(test_damaged_and_locked_files_are_named), TEST(test_nobody_else_may_read_it),
-        TEST(test_answered_writes_survive_a_kill),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -125,7 +125,7 @@ static struct kap_random seeded(void)
     return random;
 }
 
-static void test_intact_files_are_left_alone(void **state)
+TEST_WITH(test_intact_files_are_left_alone, make_test_dir, drop_test_dir)
 {
     struct files f = make_files(true);
     bool repaired;
@@ -137,7 +137,7 @@ static void test_intact_files_are_left_alone(void **state)
     files_done(&f);
 }
 
-static void test_damage_costs_only_the_rows_that_it_hits(void **state)
+TEST_WITH(test_damage_costs_only_the_rows_that_it_hits, make_test_dir, drop_test_dir)
 {
     struct files f = make_files(false);
     struct kap_random random = seeded();
@@ -160,7 +160,7 @@ static void test_damage_costs_only_the_rows_that_it_hits(void **state)
     files_done(&f);
 }
 
-static void test_frames_behind_a_damaged_one_are_kept(void **state)
+TEST_WITH(test_frames_behind_a_damaged_one_are_kept, make_test_dir, drop_test_dir)
 {
     struct files f = make_files(true);
     struct kap_random random = seeded();
@@ -179,7 +179,7 @@ static void test_frames_behind_a_damaged_one_are_kept(void **state)
 }
 
 /* No later commit shows that this frame belongs to the log. */
-static void test_damage_to_the_header_of_the_last_frame_is_reported(void **state)
+TEST_WITH(test_damage_to_the_header_of_the_last_frame_is_reported, make_test_dir, drop_test_dir)
 {
     struct files f = make_files(true);
     struct kap_random random = seeded();
@@ -197,7 +197,7 @@ static void test_damage_to_the_header_of_the_last_frame_is_reported(void **state
     files_done(&f);
 }
 
-static void test_frames_of_an_earlier_log_are_no_damage(void **state)
+TEST_WITH(test_frames_of_an_earlier_log_are_no_damage, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("other.db");
     sqlite3 *db;
@@ -212,7 +212,7 @@ static void test_frames_of_an_earlier_log_are_no_damage(void **state)
     sqlite3_close(db);
 }
 
-static void test_a_catalog_without_checksums_gets_them(void **state)
+TEST_WITH(test_a_catalog_without_checksums_gets_them, make_test_dir, drop_test_dir)
 {
     struct files f = make_files(false);
     KAP_AUTO_FREE char *path = test_path("catalog.db");
@@ -234,15 +234,6 @@ static void test_a_catalog_without_checksums_gets_them(void **state)
 
 int main(void)
 {
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, make_test_dir, drop_test_dir)
-    const struct CMUnitTest tests[] = {
-        TEST(test_intact_files_are_left_alone),
-        TEST(test_damage_costs_only_the_rows_that_it_hits),
-        TEST(test_frames_behind_a_damaged_one_are_kept),
-        TEST(test_damage_to_the_header_of_the_last_frame_is_reported),
-        TEST(test_frames_of_an_earlier_log_are_no_damage),
-        TEST(test_a_catalog_without_checksums_gets_them),
-    };
     kap_log_set_level(KAP_LOG_OFF);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

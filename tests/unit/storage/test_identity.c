@@ -5,7 +5,7 @@
 #include <limits.h>
 #include <sys/stat.h>
 
-static void test_makes_ids_once(void **state)
+TEST_WITH(test_makes_ids_once, make_test_dir, drop_test_dir)
 {
     struct kap_error err;
     struct kap_identity a, b;
@@ -29,7 +29,7 @@ static mode_t mode_of(const char *name)
     return st.st_mode & 0777;
 }
 
-static void test_a_new_folder_is_for_its_user_alone(void **state)
+TEST_WITH(test_a_new_folder_is_for_its_user_alone, make_test_dir, drop_test_dir)
 {
     struct kap_error err;
     struct kap_identity id;
@@ -46,7 +46,7 @@ static void test_a_new_folder_is_for_its_user_alone(void **state)
     }
 }
 
-static void test_adopts_existing_files(void **state)
+TEST_WITH(test_adopts_existing_files, make_test_dir, drop_test_dir)
 {
     struct kap_error err;
     struct kap_identity id;
@@ -58,7 +58,7 @@ static void test_adopts_existing_files(void **state)
     kap_identity_close(&id);
 }
 
-static void test_a_damaged_id_is_restored_from_the_copy(void **state)
+TEST_WITH(test_a_damaged_id_is_restored_from_the_copy, make_test_dir, drop_test_dir)
 {
     static const char *const names[] = { "server.id", "cluster.id", "ids.copy" };
     struct kap_error err;
@@ -77,7 +77,7 @@ static void test_a_damaged_id_is_restored_from_the_copy(void **state)
     }
 }
 
-static void test_a_damaged_id_without_a_copy_is_lost(void **state)
+TEST_WITH(test_a_damaged_id_without_a_copy_is_lost, make_test_dir, drop_test_dir)
 {
     struct kap_error err;
     struct kap_identity id;
@@ -88,7 +88,7 @@ static void test_a_damaged_id_without_a_copy_is_lost(void **state)
     assert_true(kap_uuid_valid(kap_str(id.server_id)));
 }
 
-static void test_one_process_per_directory(void **state)
+TEST_WITH(test_one_process_per_directory, make_test_dir, drop_test_dir)
 {
     struct kap_error err;
     struct kap_identity a, b;
@@ -100,7 +100,7 @@ static void test_one_process_per_directory(void **state)
     kap_identity_close(&b);
 }
 
-static void test_new_cluster_id_is_kept(void **state)
+TEST_WITH(test_new_cluster_id_is_kept, make_test_dir, drop_test_dir)
 {
     struct kap_error err;
     struct kap_identity id;
@@ -115,15 +115,5 @@ static void test_new_cluster_id_is_kept(void **state)
 
 int main(void)
 {
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, make_test_dir, drop_test_dir)
-    const struct CMUnitTest tests[] = {
-        TEST(test_makes_ids_once),
-        TEST(test_adopts_existing_files),
-        TEST(test_a_new_folder_is_for_its_user_alone),
-        TEST(test_a_damaged_id_is_restored_from_the_copy),
-        TEST(test_a_damaged_id_without_a_copy_is_lost),
-        TEST(test_one_process_per_directory),
-        TEST(test_new_cluster_id_is_kept),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -399,19 +399,5 @@ TEST(a_range_has_all_its_records_wherever_they_stand)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(comes_back_newest_first_also_after_a_restart),
-        cmocka_unit_test(half_a_record_is_cut_off),
-        cmocka_unit_test(the_oldest_go_when_there_is_too_much),
-        cmocka_unit_test(a_disk_that_is_full_when_a_file_begins_ends_nothing),
-        cmocka_unit_test(files_that_only_began_are_no_obstacle),
-        cmocka_unit_test(damage_costs_only_the_records_that_it_touches),
-        cmocka_unit_test(a_file_that_was_cut_or_extended_is_reported),
-        cmocka_unit_test(a_write_that_a_kill_has_interrupted_is_no_damage),
-        cmocka_unit_test(records_end_by_age),
-        cmocka_unit_test(a_wrong_time_affects_only_its_own_record),
-        cmocka_unit_test(records_of_any_order_are_read_by_time_and_by_position),
-        cmocka_unit_test(a_range_has_all_its_records_wherever_they_stand),
-    };
-    return cmocka_run_group_tests(tests, make_test_dir, drop_test_dir);
+    return run_all_tests(make_test_dir, drop_test_dir);
 }

@@ -85,7 +85,7 @@ static void log_has(const struct kap_seglog *log, const char *want)
     assert_int_equal(files, log->n);
 }
 
-TEST(only_numbered_files_are_listed_in_order_and_once)
+TEST_WITH(only_numbered_files_are_listed_in_order_and_once, make_test_dir, drop_test_dir)
 {
     const char *files[] = { "00000010.open",    "00000002.log", "00000010.log",         "3.log",
                             "00000004.log.new", "0000000a.log", "00000000000000ff.seg", "position" };
@@ -105,7 +105,7 @@ TEST(only_numbered_files_are_listed_in_order_and_once)
     assert_int_equal(n, 0);
 }
 
-TEST(a_full_disk_leaves_no_part_of_a_head_or_a_record)
+TEST_WITH(a_full_disk_leaves_no_part_of_a_head_or_a_record, make_test_dir, drop_test_dir)
 {
     struct kap_seglog log;
     open_log(&log, (struct kap_seglog_options){ &loose });
@@ -125,7 +125,7 @@ TEST(a_full_disk_leaves_no_part_of_a_head_or_a_record)
     kap_seglog_done(&log);
 }
 
-TEST(a_segment_ends_by_size_and_by_the_span_of_its_times)
+TEST_WITH(a_segment_ends_by_size_and_by_the_span_of_its_times, make_test_dir, drop_test_dir)
 {
     struct kap_seglog log;
     open_log(&log, (struct kap_seglog_options){ &loose, .segment_bytes = LINE_BYTES + 15, .span_ns = 2 });
@@ -136,7 +136,7 @@ TEST(a_segment_ends_by_size_and_by_the_span_of_its_times)
     kap_seglog_done(&log);
 }
 
-TEST(the_oldest_records_are_deleted_first_but_not_the_open_segment)
+TEST_WITH(the_oldest_records_are_deleted_first_but_not_the_open_segment, make_test_dir, drop_test_dir)
 {
     struct kap_seglog log;
     open_log(&log, (struct kap_seglog_options){ &loose, .most_bytes = 3 * (LINE_BYTES + 5), .segment_bytes = 1 });
@@ -167,7 +167,7 @@ static void put_notes(void *notes, struct kap_buf *end)
     kap_buf_add(end, kap_buf_str(notes));
 }
 
-TEST(an_ordered_log_is_divided_by_its_records_sealed_and_deleted_in_order)
+TEST_WITH(an_ordered_log_is_divided_by_its_records_sealed_and_deleted_in_order, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf notes = { 0 };
     struct kap_seglog log;
@@ -190,7 +190,7 @@ TEST(an_ordered_log_is_divided_by_its_records_sealed_and_deleted_in_order)
     file_is("00000004.log", NULL);
 }
 
-TEST(damage_costs_its_records_or_the_rest_of_an_ordered_segment)
+TEST_WITH(damage_costs_its_records_or_the_rest_of_an_ordered_segment, make_test_dir, drop_test_dir)
 {
     static const struct {
         const char *file, *loose, *ordered;
@@ -221,7 +221,7 @@ TEST(damage_costs_its_records_or_the_rest_of_an_ordered_segment)
     }
 }
 
-TEST(a_start_cuts_off_a_torn_end_and_continues)
+TEST_WITH(a_start_cuts_off_a_torn_end_and_continues, make_test_dir, drop_test_dir)
 {
     struct kap_segment_reader r = { 0 };
     struct kap_seglog log;
@@ -241,7 +241,7 @@ TEST(a_start_cuts_off_a_torn_end_and_continues)
     kap_seglog_done(&log);
 }
 
-TEST(a_reader_sees_a_segment_as_it_was_and_begins_near_a_time)
+TEST_WITH(a_reader_sees_a_segment_as_it_was_and_begins_near_a_time, make_test_dir, drop_test_dir)
 {
     struct kap_segment_reader r = { 0 };
     struct kap_seglog log;
@@ -275,7 +275,7 @@ static void walk_gives(const struct kap_seglog *log, struct kap_seglog_place *at
     assert_int_equal(w.damaged, damaged);
 }
 
-TEST(a_walk_continues_at_its_place_behind_damage_and_deleted_segments)
+TEST_WITH(a_walk_continues_at_its_place_behind_damage_and_deleted_segments, make_test_dir, drop_test_dir)
 {
     struct kap_seglog_place at = { 0 };
     struct kap_seglog log;
@@ -293,7 +293,7 @@ TEST(a_walk_continues_at_its_place_behind_damage_and_deleted_segments)
     kap_seglog_done(&log);
 }
 
-TEST(a_file_that_is_cut_while_it_is_read_ends_there)
+TEST_WITH(a_file_that_is_cut_while_it_is_read_ends_there, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("00000001.open");
     struct kap_segment_reader r = { 0 };
@@ -310,21 +310,7 @@ TEST(a_file_that_is_cut_while_it_is_read_ends_there)
     kap_seglog_done(&log);
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, make_test_dir, drop_test_dir)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(only_numbered_files_are_listed_in_order_and_once),
-        CASE(a_full_disk_leaves_no_part_of_a_head_or_a_record),
-        CASE(a_segment_ends_by_size_and_by_the_span_of_its_times),
-        CASE(the_oldest_records_are_deleted_first_but_not_the_open_segment),
-        CASE(an_ordered_log_is_divided_by_its_records_sealed_and_deleted_in_order),
-        CASE(damage_costs_its_records_or_the_rest_of_an_ordered_segment),
-        CASE(a_start_cuts_off_a_torn_end_and_continues),
-        CASE(a_reader_sees_a_segment_as_it_was_and_begins_near_a_time),
-        CASE(a_walk_continues_at_its_place_behind_damage_and_deleted_segments),
-        CASE(a_file_that_is_cut_while_it_is_read_ends_there),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -97,7 +97,7 @@ static void settle(struct kap_behind *b)
     assert_int_equal(kap_behind_settle(b, &err), KAP_OK);
 }
 
-static void test_what_is_undone_in_time_never_gets_there(void **state)
+TEST_WITH(test_what_is_undone_in_time_never_gets_there, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     for (int logged = 0; logged < 2; logged++) { /* undone before it is in the log, or behind */
@@ -135,7 +135,7 @@ static int count(struct kap_behind *b, const char *sql)
     return atoi(seen);
 }
 
-static void test_the_database_follows_by_itself(void **state)
+TEST_WITH(test_the_database_follows_by_itself, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_behind *b = open_it(path);
@@ -157,7 +157,7 @@ static int64_t read_until(int fd, int64_t want)
 
 /* A child puts rows, and takes each back two rows later, unless it is the tenth. Killed at any instant: what was answered
  * and not taken back is there, and of those taken back at most what had no time to be logged. */
-static void test_a_kill_costs_nothing_that_was_answered(void **state)
+TEST_WITH(test_a_kill_costs_nothing_that_was_answered, make_test_dir, drop_test_dir)
 {
     enum { KEPT = 10, BEHIND = 2 };
     static const unsigned after_us[] = { 0, 7000, 100000, 330000,
@@ -211,7 +211,7 @@ static bool turns(struct kap_behind *b, bool failing)
 }
 
 /* Callers that wait get an error, and all other operations are done later. */
-static void test_a_full_disk_is_reported_and_got_over(void **state)
+TEST_WITH(test_a_full_disk_is_reported_and_got_over, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_error err;
@@ -263,7 +263,7 @@ static void crash(struct kap_behind *b, const char *path)
 }
 
 /* The last life left changes in the log alone, and the disk has no room for them at the start. */
-static void test_a_start_on_a_full_disk(void **state)
+TEST_WITH(test_a_start_on_a_full_disk, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("full.db");
     struct kap_behind *b = open_patient(path);
@@ -290,7 +290,7 @@ static void test_a_start_on_a_full_disk(void **state)
 }
 
 /* The disk has some room, but less than the changes in the log need. */
-static void test_a_start_on_a_nearly_full_disk(void **state)
+TEST_WITH(test_a_start_on_a_nearly_full_disk, make_test_dir, drop_test_dir)
 {
     enum { LARGE = 300000 };
     KAP_AUTO_FREE char *path = test_path("nearly.db"), *large = kap_alloc(LARGE + 1);
@@ -349,7 +349,7 @@ static int take_reports(void)
 }
 
 /* Every cut and every changed byte costs the blocks that it hits, and is reported. */
-static void test_a_damaged_log_loses_only_the_damaged_block(void **state)
+TEST_WITH(test_a_damaged_log_loses_only_the_damaged_block, make_test_dir, drop_test_dir)
 {
     static const char *const sql[] = { "x" };
     KAP_AUTO_FREE char *path = test_path("log"), *first = test_path("log1");
@@ -396,7 +396,7 @@ static void test_a_damaged_log_loses_only_the_damaged_block(void **state)
 }
 
 /* More than may wait at a time, faster than the database takes it. */
-static void test_who_waits_for_room_gets_it(void **state)
+TEST_WITH(test_who_waits_for_room_gets_it, make_test_dir, drop_test_dir)
 {
     enum { TIMES = 66, BYTES = 4 << 20 };
     KAP_AUTO_FREE char *path = test_path("a.db");
@@ -415,16 +415,5 @@ static void test_who_waits_for_room_gets_it(void **state)
 
 int main(void)
 {
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, make_test_dir, drop_test_dir)
-    const struct CMUnitTest tests[] = {
-        TEST(test_what_is_undone_in_time_never_gets_there),
-        TEST(test_the_database_follows_by_itself),
-        TEST(test_a_kill_costs_nothing_that_was_answered),
-        TEST(test_a_full_disk_is_reported_and_got_over),
-        TEST(test_a_start_on_a_full_disk),
-        TEST(test_a_start_on_a_nearly_full_disk),
-        TEST(test_a_damaged_log_loses_only_the_damaged_block),
-        TEST(test_who_waits_for_room_gets_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

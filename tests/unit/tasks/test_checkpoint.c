@@ -60,7 +60,7 @@ static size_t count_files(void)
 
 /* --- the files --- */
 
-TEST(state_comes_back_whatever_the_task_is_called)
+TEST_WITH(state_comes_back_whatever_the_task_is_called, make_dir, drop_dir)
 {
     char long_name[400];
     memset(long_name, 'x', sizeof long_name - 1);
@@ -83,7 +83,7 @@ TEST(state_comes_back_whatever_the_task_is_called)
     assert_int_equal(count_files(), 0);
 }
 
-TEST(a_new_state_replaces_the_old_one_or_leaves_it)
+TEST_WITH(a_new_state_replaces_the_old_one_or_leaves_it, make_dir, drop_dir)
 {
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf got = { 0 };
@@ -100,7 +100,7 @@ TEST(a_new_state_replaces_the_old_one_or_leaves_it)
     assert_int_equal(count_files(), 1);
 }
 
-TEST(what_does_not_fit_is_refused)
+TEST_WITH(what_does_not_fit_is_refused, make_dir, drop_dir)
 {
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf got = { 0 };
@@ -119,7 +119,7 @@ TEST(what_does_not_fit_is_refused)
 }
 
 /* Every cut and every changed bit is found. */
-TEST(damage_is_refused)
+TEST_WITH(damage_is_refused, make_dir, drop_dir)
 {
     char whole[512], path[128];
     struct kap_error err;
@@ -157,7 +157,7 @@ static bool only_b(void *ctx, struct kap_str task)
     return kap_str_is(task, "b");
 }
 
-TEST(leftovers_are_swept)
+TEST_WITH(leftovers_are_swept, make_dir, drop_dir)
 {
     struct kap_error err;
     KAP_AUTO_FREE char *temporary = NULL, *mine = kap_asprintf("%s/notes", dir);
@@ -171,7 +171,7 @@ TEST(leftovers_are_swept)
     OK(kap_checkpoint_read(dir, KAP_STR("b"), 7, &got, &changed, &err), &err);
 }
 
-TEST(a_directory_that_cannot_be_made_is_named)
+TEST_WITH(a_directory_that_cannot_be_made_is_named, make_dir, drop_dir)
 {
     struct kap_error err;
     KAP_AUTO_FREE char *deep = kap_asprintf("%s/x/y", dir), *file = kap_asprintf("%s/file", dir),
@@ -337,7 +337,7 @@ static void count_on(struct server *s, int want)
     fail_msg("want %s, got %s", end, s->seen.p ? s->seen.p : "nothing");
 }
 
-TEST(a_restart_goes_on_where_it_stopped)
+TEST_WITH(a_restart_goes_on_where_it_stopped, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " DBRP SUMS("v") ", \"status\": \"enabled\"}");
@@ -361,7 +361,7 @@ static bool is_saved(struct server *s)
            kap_str_eq(kap_buf_str(&saved), kap_buf_str(&present));
 }
 
-TEST(a_crash_goes_on_from_the_last_checkpoint)
+TEST_WITH(a_crash_goes_on_from_the_last_checkpoint, setup, teardown)
 {
     struct server *s = *cmocka_state;
     s->interval_ns = 1000000;
@@ -379,7 +379,7 @@ TEST(a_crash_goes_on_from_the_last_checkpoint)
     count_on(s, 3);
 }
 
-TEST(a_checkpoint_counts_only_when_its_events_are_stored)
+TEST_WITH(a_checkpoint_counts_only_when_its_events_are_stored, setup, teardown)
 {
     struct server *s = *cmocka_state;
     KAP_AUTO_BUF struct kap_buf state = { 0 };
@@ -403,7 +403,7 @@ TEST(a_checkpoint_counts_only_when_its_events_are_stored)
 #define SCRIPT(text) "\"script\": \"stream|from()" text "|httpOut('out')\""
 #define RELOADED ", \"status\": \"enabled\", \"reload\": true}"
 
-TEST(what_did_not_change_in_a_task_goes_on_with_its_state)
+TEST_WITH(what_did_not_change_in_a_task_goes_on_with_its_state, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " DBRP SCRIPT("|eval(lambda: count()).as('n')") ", \"status\": \"enabled\"}");
@@ -428,7 +428,7 @@ TEST(what_did_not_change_in_a_task_goes_on_with_its_state)
     count_on(s, 4);
 }
 
-TEST(a_reload_keeps_state_and_disabling_loses_it)
+TEST_WITH(a_reload_keeps_state_and_disabling_loses_it, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " DBRP SUMS("v") ", \"status\": \"enabled\"}");
@@ -447,7 +447,7 @@ TEST(a_reload_keeps_state_and_disabling_loses_it)
     assert_int_equal(count_files(), 0);
 }
 
-TEST(state_is_of_the_script_that_ran)
+TEST_WITH(state_is_of_the_script_that_ran, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " DBRP SUMS("v") ", \"status\": \"enabled\"}");
@@ -460,7 +460,7 @@ TEST(state_is_of_the_script_that_ran)
     count_on(s, 2);
 }
 
-TEST(a_deleted_task_leaves_nothing)
+TEST_WITH(a_deleted_task_leaves_nothing, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_error err;
@@ -475,7 +475,7 @@ TEST(a_deleted_task_leaves_nothing)
 }
 
 /* A header that fits in front of a state that does not. */
-TEST(damaged_state_starts_empty)
+TEST_WITH(damaged_state_starts_empty, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " DBRP SUMS("v") ", \"status\": \"enabled\"}");
@@ -520,7 +520,7 @@ static void wait_for_restart(struct server *s)
     assert_true(kap_engine_executing(s->engine, KAP_STR("a")));
 }
 
-TEST(a_task_that_failed_goes_on_from_the_last_checkpoint)
+TEST_WITH(a_task_that_failed_goes_on_from_the_last_checkpoint, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " DBRP SUMS("v") ", \"status\": \"enabled\"}");
@@ -557,7 +557,7 @@ static void write_values(const char *text)
     fclose(f);
 }
 
-TEST(failed_starts_cost_no_state)
+TEST_WITH(failed_starts_cost_no_state, setup, teardown)
 {
     struct server *s = *cmocka_state;
     unsigned failures = 0;
@@ -585,28 +585,7 @@ TEST(failed_starts_cost_no_state)
     assert_int_equal(remove_all(values), 0);
 }
 
-#define FILES(fn) cmocka_unit_test_setup_teardown(fn, make_dir, drop_dir)
-#define CASE(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        FILES(state_comes_back_whatever_the_task_is_called),
-        FILES(a_new_state_replaces_the_old_one_or_leaves_it),
-        FILES(what_does_not_fit_is_refused),
-        FILES(damage_is_refused),
-        FILES(leftovers_are_swept),
-        FILES(a_directory_that_cannot_be_made_is_named),
-        CASE(a_restart_goes_on_where_it_stopped),
-        CASE(a_crash_goes_on_from_the_last_checkpoint),
-        CASE(a_checkpoint_counts_only_when_its_events_are_stored),
-        CASE(a_reload_keeps_state_and_disabling_loses_it),
-        CASE(what_did_not_change_in_a_task_goes_on_with_its_state),
-        CASE(state_is_of_the_script_that_ran),
-        CASE(a_deleted_task_leaves_nothing),
-        CASE(damaged_state_starts_empty),
-        CASE(a_task_that_failed_goes_on_from_the_last_checkpoint),
-        CASE(failed_starts_cost_no_state),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -125,7 +125,7 @@ static void check(const struct server *s, enum kap_definition_kind kind, const c
         fail_msg("%s: %s is not in %s", id, holds, json.p);
 }
 
-TEST(loads_changes_and_deletes)
+TEST_WITH(loads_changes_and_deletes, setup, teardown)
 {
     struct server *s = *cmocka_state;
     file(s, "tasks/cpu.tick", TASK);
@@ -156,7 +156,7 @@ TEST(loads_changes_and_deletes)
     check(s, KAP_DEFINITION_TASK, "made", "n");
 }
 
-TEST(names_in_yaml_may_look_like_numbers)
+TEST_WITH(names_in_yaml_may_look_like_numbers, setup, teardown)
 {
     struct server *s = *cmocka_state;
     file(s, "templates/7.tick", "var m string\nstream|from().measurement(m)");
@@ -171,7 +171,7 @@ TEST(names_in_yaml_may_look_like_numbers)
 }
 
 /* A task of the same name that was defined by other means later is none of the directory's business. */
-TEST(forgets_what_it_deleted)
+TEST_WITH(forgets_what_it_deleted, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_error err;
@@ -187,7 +187,7 @@ TEST(forgets_what_it_deleted)
     check(s, KAP_DEFINITION_TASK, "cpu", "\"disabled\"");
 }
 
-TEST(a_bad_file_stops_nothing_and_deletes_nothing)
+TEST_WITH(a_bad_file_stops_nothing_and_deletes_nothing, setup, teardown)
 {
     struct server *s = *cmocka_state;
     file(s, "tasks/a.tick", TASK);
@@ -205,7 +205,7 @@ TEST(a_bad_file_stops_nothing_and_deletes_nothing)
     load(s, "0 2 0 2");
 }
 
-TEST(a_disabled_task_is_enabled_again)
+TEST_WITH(a_disabled_task_is_enabled_again, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_error err;
@@ -217,7 +217,7 @@ TEST(a_disabled_task_is_enabled_again)
     check(s, KAP_DEFINITION_TASK, "a", "\"enabled\"");
 }
 
-TEST(a_missing_directory_deletes_nothing)
+TEST_WITH(a_missing_directory_deletes_nothing, setup, teardown)
 {
     struct server *s = *cmocka_state;
     char away[96];
@@ -230,7 +230,7 @@ TEST(a_missing_directory_deletes_nothing)
     assert_int_equal(rename(away, s->dir), 0);
 }
 
-TEST(a_damaged_memory_does_not_stop_the_loading)
+TEST_WITH(a_damaged_memory_does_not_stop_the_loading, setup, teardown)
 {
     struct server *s = *cmocka_state;
     FILE *f = fopen(s->memory, "w");
@@ -241,7 +241,7 @@ TEST(a_damaged_memory_does_not_stop_the_loading)
     load(s, "1 0 0 0");
 }
 
-TEST(members_may_have_any_capitals)
+TEST_WITH(members_may_have_any_capitals, setup, teardown)
 {
     json_t *tree, *list;
     struct kap_error err;
@@ -258,7 +258,7 @@ TEST(members_may_have_any_capitals)
     json_decref(tree);
 }
 
-TEST(durations_may_be_texts)
+TEST_WITH(durations_may_be_texts, setup, teardown)
 {
     json_t *tree;
     struct kap_error err;
@@ -272,7 +272,7 @@ TEST(durations_may_be_texts)
 }
 
 /* As kubectl takes them. */
-TEST(a_file_may_hold_several_handlers)
+TEST_WITH(a_file_may_hold_several_handlers, setup, teardown)
 {
     struct server *s = *cmocka_state;
     json_t *tree;
@@ -308,7 +308,7 @@ static enum kap_status take_too_late(void *ctx, const struct kap_definition_file
     return kap_fail(err, KAP_EEXIST, "it already exists");
 }
 
-TEST(another_member_may_load_the_same_file_at_once)
+TEST_WITH(another_member_may_load_the_same_file_at_once, setup, teardown)
 {
     static const struct kap_definition_folder folders[] = { { .name = "raced", .take_script = take_too_late }, { 0 } };
     static const struct kap_definition_type type = { .service = "test", .folders = folders };
@@ -322,22 +322,7 @@ TEST(another_member_may_load_the_same_file_at_once)
     kap_definitions_unregister(s->definitions, KAP_DEFINITION_DATABASE);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        T(loads_changes_and_deletes),
-        T(names_in_yaml_may_look_like_numbers),
-        T(forgets_what_it_deleted),
-        T(a_bad_file_stops_nothing_and_deletes_nothing),
-        T(a_disabled_task_is_enabled_again),
-        T(another_member_may_load_the_same_file_at_once),
-        T(a_missing_directory_deletes_nothing),
-        T(a_damaged_memory_does_not_stop_the_loading),
-        T(durations_may_be_texts),
-        T(members_may_have_any_capitals),
-        T(a_file_may_hold_several_handlers),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

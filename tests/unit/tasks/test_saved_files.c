@@ -204,10 +204,5 @@ static int remove_file(void **cmocka_state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(samples_are_the_same_in_each_encoding),
-        cmocka_unit_test(what_cannot_be_read_is_named),
-        cmocka_unit_test(pasted_scripts_are_the_same_or_named),
-    };
-    return cmocka_run_group_tests(tests, make_file, remove_file);
+    return run_all_tests(make_file, remove_file);
 }

@@ -237,12 +237,5 @@ TEST(it_may_fail_with_the_input_that_was_held)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_slow_start_is_set_aside_and_misses_nothing),
-        cmocka_unit_test(it_can_be_deleted_meanwhile),
-        cmocka_unit_test(it_can_be_disabled_meanwhile),
-        cmocka_unit_test(it_can_be_defined_anew_meanwhile),
-        cmocka_unit_test(it_may_fail_with_the_input_that_was_held),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -141,7 +141,7 @@ static void check_task(struct server *s, const char *id, const char *key, const 
     check_member(&out, key, want);
 }
 
-TEST(a_task_is_shown_as_the_reference_shows_it)
+TEST_WITH(a_task_is_shown_as_the_reference_shows_it, setup, teardown)
 {
     struct server *s = *cmocka_state;
     now_ns = 1700000000000000000;
@@ -180,7 +180,7 @@ TEST(a_task_is_shown_as_the_reference_shows_it)
                               "}");
 }
 
-TEST(a_bad_definition_gets_the_texts_of_the_reference)
+TEST_WITH(a_bad_definition_gets_the_texts_of_the_reference, setup, teardown)
 {
     struct server *s = *cmocka_state;
     static const struct {
@@ -222,7 +222,7 @@ TEST(a_bad_definition_gets_the_texts_of_the_reference)
 
 #define SCRIPT "\"script\": \"dbrp \\\"d\\\".\\\"r\\\"\\nstream|from()\""
 
-TEST(a_task_lives_through_its_states)
+TEST_WITH(a_task_lives_through_its_states, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_error err;
@@ -253,7 +253,7 @@ TEST(a_task_lives_through_its_states)
     assert_true(deleted_run_ns > 0);
 }
 
-TEST(a_task_without_an_id_gets_a_uuid)
+TEST_WITH(a_task_without_an_id_gets_a_uuid, setup, teardown)
 {
     struct server *s = *cmocka_state;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -263,7 +263,7 @@ TEST(a_task_without_an_id_gets_a_uuid)
     assert_int_equal(strlen(id), 36);
 }
 
-TEST(lists_have_the_fields_asked_for)
+TEST_WITH(lists_have_the_fields_asked_for, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"b1\", " SCRIPT "}");
@@ -299,7 +299,7 @@ TEST(lists_have_the_fields_asked_for)
     STR_EQ(kap_buf_str(&out), "{\n    \"tasks\": []\n}");
 }
 
-TEST(templates_make_tasks_and_change_them)
+TEST_WITH(templates_make_tasks_and_change_them, setup, teardown)
 {
     struct server *s = *cmocka_state;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -334,7 +334,7 @@ TEST(templates_make_tasks_and_change_them)
           "no template exists");
 }
 
-TEST(a_template_keeps_its_databases_while_tasks_use_it)
+TEST_WITH(a_template_keeps_its_databases_while_tasks_use_it, setup, teardown)
 {
     struct server *s = *cmocka_state;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -360,7 +360,7 @@ static bool wait_executing(struct server *s, const char *id, bool want)
     return false;
 }
 
-TEST(definitions_survive_a_restart)
+TEST_WITH(definitions_survive_a_restart, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
@@ -376,7 +376,7 @@ TEST(definitions_survive_a_restart)
 
 /* --- other members --- */
 
-TEST(changes_of_other_members_take_effect)
+TEST_WITH(changes_of_other_members_take_effect, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_definitions *d = s->definitions;
@@ -406,7 +406,7 @@ TEST(changes_of_other_members_take_effect)
 }
 
 /* Behind a load balancer, `define` and the `enable` after it reach different members. */
-TEST(a_request_follows_the_changes_that_other_members_have_sent)
+TEST_WITH(a_request_follows_the_changes_that_other_members_have_sent, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_error err;
@@ -439,7 +439,7 @@ static bool wait_presence(struct server *s, enum kap_task_presence wanted)
 }
 
 /* A task that moves starts when its state is there, and ends when others have it. */
-TEST(a_task_waits_for_its_state_and_stays_until_others_have_it)
+TEST_WITH(a_task_waits_for_its_state_and_stays_until_others_have_it, setup, teardown)
 {
     struct server *s = *cmocka_state;
     s->placed = false;
@@ -483,7 +483,7 @@ TEST(a_task_waits_for_its_state_and_stays_until_others_have_it)
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_ABSENT);
 }
 
-TEST(a_task_that_is_changed_while_it_seeks_goes_on_seeking)
+TEST_WITH(a_task_that_is_changed_while_it_seeks_goes_on_seeking, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
@@ -520,7 +520,7 @@ static void *observe_presence(void *observer)
 }
 
 /* Another member would take a task without a fingerprint for a different one, and begin with its own older state. */
-TEST(a_task_is_present_only_with_its_fingerprint)
+TEST_WITH(a_task_is_present_only_with_its_fingerprint, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct observer observer = { .tasks = s->tasks };
@@ -540,7 +540,7 @@ TEST(a_task_is_present_only_with_its_fingerprint)
     assert_int_equal(observer.wrong, 0);
 }
 
-TEST(a_task_that_missed_input_seeks_again)
+TEST_WITH(a_task_that_missed_input_seeks_again, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
@@ -553,7 +553,7 @@ TEST(a_task_that_missed_input_seeks_again)
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
 }
 
-TEST(a_removed_member_keeps_its_tasks_disabled)
+TEST_WITH(a_removed_member_keeps_its_tasks_disabled, setup, teardown)
 {
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
@@ -563,7 +563,7 @@ TEST(a_removed_member_keeps_its_tasks_disabled)
 }
 
 /* Scripts that the reference accepts are accepted, with a warning. */
-TEST(what_cannot_work_is_reported)
+TEST_WITH(what_cannot_work_is_reported, setup, teardown)
 {
     struct server *s = *cmocka_state;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -588,7 +588,7 @@ TEST(what_cannot_work_is_reported)
 
 /* A pattern that takes a backtracking matcher ages does not hold up the only worker: the points go by, and a task
  * beside it gets them all. */
-TEST(a_hard_pattern_does_not_hang_its_worker)
+TEST_WITH(a_hard_pattern_does_not_hang_its_worker, setup, teardown)
 {
     enum { POINTS = 50 };
     struct server *s = *cmocka_state;
@@ -641,7 +641,7 @@ static void write_values(const char *path, const char *text)
 }
 
 /* The test's clock stands: each check moves it past the pause. */
-TEST(a_task_that_cannot_start_is_started_again)
+TEST_WITH(a_task_that_cannot_start_is_started_again, setup, teardown)
 {
     struct server *s = *cmocka_state;
     char folder[] = "/tmp/kap-task-XXXXXX";
@@ -700,30 +700,7 @@ TEST(ids_may_be_in_any_script)
     assert_false(kap_id_valid(KAP_STR("\xf0\x9f\x98\x80")));
 }
 
-#define CASE(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(a_task_is_shown_as_the_reference_shows_it),
-        CASE(a_bad_definition_gets_the_texts_of_the_reference),
-        CASE(a_task_lives_through_its_states),
-        CASE(a_task_without_an_id_gets_a_uuid),
-        CASE(lists_have_the_fields_asked_for),
-        CASE(templates_make_tasks_and_change_them),
-        CASE(a_template_keeps_its_databases_while_tasks_use_it),
-        CASE(definitions_survive_a_restart),
-        CASE(changes_of_other_members_take_effect),
-        CASE(a_request_follows_the_changes_that_other_members_have_sent),
-        CASE(a_task_waits_for_its_state_and_stays_until_others_have_it),
-        CASE(a_task_is_present_only_with_its_fingerprint),
-        CASE(a_task_that_missed_input_seeks_again),
-        CASE(a_task_that_is_changed_while_it_seeks_goes_on_seeking),
-        CASE(a_removed_member_keeps_its_tasks_disabled),
-        CASE(what_cannot_work_is_reported),
-        CASE(a_hard_pattern_does_not_hang_its_worker),
-        CASE(a_task_that_cannot_start_is_started_again),
-        cmocka_unit_test(ids_may_be_in_any_script),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

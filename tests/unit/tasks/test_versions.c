@@ -94,9 +94,9 @@ static void check_script(struct server *s, int64_t number, const char *want)
     json_decref(answer);
 }
 
-static void changes_make_versions(void **state)
+TEST_WITH(changes_make_versions, setup, teardown)
 {
-    struct server *s = *state;
+    struct server *s = *cmocka_state;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
     changes(s, "ann", json_pack("{s:s, s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0"), "note", "first"));
@@ -123,9 +123,9 @@ static void changes_make_versions(void **state)
     assert_int_equal(change(s, "ann", json_pack("{s:i}", "restore-version", 9), &out, &err), KAP_ENOTFOUND);
 }
 
-static void a_template_makes_versions_of_its_tasks(void **state)
+TEST_WITH(a_template_makes_versions_of_its_tasks, setup, teardown)
 {
-    struct server *s = *state;
+    struct server *s = *cmocka_state;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
     const struct kap_task_author author = { .user = KAP_STR("ben") };
@@ -149,9 +149,9 @@ static size_t stored_bytes(struct server *s)
     return out.n;
 }
 
-static void they_are_bounded(void **state)
+TEST_WITH(they_are_bounded, setup, teardown)
 {
-    struct server *s = *state;
+    struct server *s = *cmocka_state;
     changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
     for (int i = 0; i < 60; i++) {
         KAP_AUTO_FREE char *script = kap_asprintf("%s// %d\n", SCRIPT("80.0"), i * 7919);
@@ -194,9 +194,9 @@ static void put(struct server *s, const struct kap_definition *def)
     kap_tasks_put(s->tasks, KAP_DEFINITION_TASK, kap_definition_copy(def));
 }
 
-static void two_members_save_at_the_same_time(void **state)
+TEST_WITH(two_members_save_at_the_same_time, setup, teardown)
 {
-    struct server *s = *state;
+    struct server *s = *cmocka_state;
     changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
     struct kap_definition *before = definition(s);
     changes(s, "ann", json_pack("{s:s}", "script", SCRIPT("81.0")));
@@ -218,9 +218,9 @@ static void two_members_save_at_the_same_time(void **state)
 }
 
 /* It drops what it does not know. */
-static void a_member_of_an_earlier_release_changes_the_task(void **state)
+TEST_WITH(a_member_of_an_earlier_release_changes_the_task, setup, teardown)
 {
-    struct server *s = *state;
+    struct server *s = *cmocka_state;
     changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
     struct kap_definition *mine = definition(s), *theirs = definition(s);
     theirs->versions = KAP_STR("");
@@ -232,9 +232,9 @@ static void a_member_of_an_earlier_release_changes_the_task(void **state)
     kap_definition_unref(theirs);
 }
 
-static void definitions_of_earlier_releases(void **state)
+TEST_WITH(definitions_of_earlier_releases, setup, teardown)
 {
-    struct server *s = *state;
+    struct server *s = *cmocka_state;
     changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
     struct kap_definition *def = definition(s);
     def->versions = KAP_STR("");
@@ -255,14 +255,5 @@ static void definitions_of_earlier_releases(void **state)
 
 int main(void)
 {
-#define SET_UP(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        SET_UP(changes_make_versions),
-        SET_UP(a_template_makes_versions_of_its_tasks),
-        SET_UP(they_are_bounded),
-        SET_UP(two_members_save_at_the_same_time),
-        SET_UP(a_member_of_an_earlier_release_changes_the_task),
-        SET_UP(definitions_of_earlier_releases),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

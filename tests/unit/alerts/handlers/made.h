@@ -6,12 +6,11 @@
 
 #include "alerts/notify/spec.h"
 #include "alerts/handlers/handlers.h"
+#include "test.h"
 
 #include <jansson.h>
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
 
 /* A handler with options and configuration from the tables, as a file and a section would set them. */
 struct made {

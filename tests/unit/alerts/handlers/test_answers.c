@@ -148,7 +148,7 @@ static enum kap_verdict try_once(struct made *m, const struct kap_handler_type *
     return verdict;
 }
 
-static void answers_are_understood(void **state)
+TEST(answers_are_understood)
 {
     for (size_t i = 0; i < KAP_COUNT(answers); i++) {
         const struct answer_case *c = &answers[i];
@@ -189,7 +189,7 @@ static enum kap_verdict try_addresses(const char *addresses, int port, struct ka
 }
 
 /* The allowed address of a host may accept connections again soon, whatever other addresses it has. */
-static void one_address_is_blocked(void **state)
+TEST(one_address_is_blocked)
 {
     const struct kap_str cidr = KAP_STR("127.0.0.2/32");
     struct sockaddr_in a = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
@@ -208,7 +208,7 @@ static void one_address_is_blocked(void **state)
 }
 
 /* Without markup, and to where the group is now. */
-static void telegram_amends(void **state)
+TEST(telegram_amends)
 {
     static const char *const said[] = {
         "400\n{\"description\":\"Bad Request: can't parse entities\"}",
@@ -231,7 +231,7 @@ static void telegram_amends(void **state)
 }
 
 /* The first API of PagerDuty has no place for INFO: that is no failure, and nothing is sent. */
-static void events_that_a_service_does_not_know(void **state)
+TEST(events_that_a_service_does_not_know)
 {
     struct made m = at_vendor(&kap_handler_pagerduty, "{}", NULL, 1);
     struct kap_event *ev = event("ID", KAP_LEVEL_INFO, 2);
@@ -242,7 +242,7 @@ static void events_that_a_service_does_not_know(void **state)
 }
 
 /* It is not known whether it arrived, unlike with a server that refuses connections. */
-static void late_answers(void **state)
+TEST(late_answers)
 {
     static const char *const never[] = { "", NULL };
     struct vendor *v = vendor_open(never);
@@ -300,7 +300,7 @@ static json_t *body_of(const struct kap_handler_type *t, const char *options, st
 }
 
 /* Long texts of wide characters fit, and one sees that they were cut. Keys stay different, and the same for a recovery. */
-static void limits_are_kept(void **state)
+TEST(limits_are_kept)
 {
     static const struct {
         const struct kap_handler_type *type;
@@ -354,7 +354,7 @@ static void set_needs(const struct kap_handler_type *t, struct made *m)
 }
 
 /* Services and chats refuse a message without text, so the alert would be lost. */
-static void blank_messages(void **state)
+TEST(blank_messages)
 {
     static const char *const said[] = { "200\n{\"ok\":true,\"success\":true,\"result\":{\"success\":true}}", NULL };
     size_t types = 0;
@@ -380,7 +380,7 @@ static void blank_messages(void **state)
     assert_true(types >= 12);
 }
 
-static void markup_stays_whole(void **state)
+TEST(markup_stays_whole)
 {
     static const struct {
         const char *text, *want;
@@ -404,7 +404,7 @@ static void markup_stays_whole(void **state)
 }
 
 /* A proxy in front of a service may take less than the service. */
-static void what_is_refused_as_too_large_goes_without_data(void **state)
+TEST(what_is_refused_as_too_large_goes_without_data)
 {
     static const char *const said[] = { "413\n<html>Request Entity Too Large", "200\n{}", NULL };
     struct vendor *v = vendor_open(said);
@@ -425,7 +425,7 @@ static void what_is_refused_as_too_large_goes_without_data(void **state)
 }
 
 /* The token goes along to another port or path of the host, not to another host. */
-static void redirects_and_tokens(void **state)
+TEST(redirects_and_tokens)
 {
     for (int other = 0; other < 2; other++) {
         static const char *const ok[] = { "200\n{\"ok\":true}", NULL };
@@ -452,7 +452,7 @@ static void redirects_and_tokens(void **state)
 }
 
 /* Without a version Discord returns pauses in milliseconds. */
-static void discord_by_its_version(void **state)
+TEST(discord_by_its_version)
 {
     static const char *const urls[][2] = {
         { "https://discord.com/api/webhooks/1/t", "https://discord.com/api/v10/webhooks/1/t?wait=true" },
@@ -472,7 +472,7 @@ static void discord_by_its_version(void **state)
     kap_event_unref(ev);
 }
 
-static void pushover_until_confirmed(void **state)
+TEST(pushover_until_confirmed)
 {
     static const char *const parts[] = { "&priority=2&retry=30&expire=10800&", "&priority=0&" };
     for (int i = 0; i < 2; i++) {
@@ -492,7 +492,7 @@ static void pushover_until_confirmed(void **state)
 }
 
 /* What is measured may have the name of something that the service wants to know. */
-static void tags_do_not_say_how_an_alert_is(void **state)
+TEST(tags_do_not_say_how_an_alert_is)
 {
     struct kap_event *ev = event("ID", KAP_LEVEL_CRITICAL, 2);
     const struct kap_tag tag = { kap_sym_c("status"), KAP_STR("up") };
@@ -504,7 +504,7 @@ static void tags_do_not_say_how_an_alert_is(void **state)
     kap_event_unref(ev);
 }
 
-static void too_large_data_are_left_out(void **state)
+TEST(too_large_data_are_left_out)
 {
     struct kap_event *ev = event("ID", KAP_LEVEL_CRITICAL, 2);
     char *long_text = kap_arena_alloc(ev->arena, 600001);
@@ -518,7 +518,7 @@ static void too_large_data_are_left_out(void **state)
 }
 
 /* A host named "<!channel>" notifies no one; the script may. */
-static void mentions_come_from_scripts_only(void **state)
+TEST(mentions_come_from_scripts_only)
 {
     static const struct {
         const struct kap_handler_type *type;
@@ -551,7 +551,7 @@ static void mentions_come_from_scripts_only(void **state)
 }
 
 /* A host that calls itself a link is shown as text; the script's links work. */
-static void links_come_from_scripts_only(void **state)
+TEST(links_come_from_scripts_only)
 {
     static const struct {
         const struct kap_handler_type *type;
@@ -589,7 +589,7 @@ static void links_come_from_scripts_only(void **state)
 }
 
 /* One task serves many teams: any text option may be a template. What has no "{{" stays as it is. */
-static void routing_by_tag(void **state)
+TEST(routing_by_tag)
 {
     static const struct {
         const struct kap_handler_type *type;
@@ -626,7 +626,7 @@ static void routing_by_tag(void **state)
 }
 
 /* What a tag says is never a template itself. */
-static void data_are_no_templates(void **state)
+TEST(data_are_no_templates)
 {
     struct made m = make_unchecked(&kap_handler_post, "{\"url\":\"http://u/{{ index .Tags \\\"h\\\" }}\"}", NULL);
     struct kap_event *ev = event("ID", KAP_LEVEL_CRITICAL, 2);
@@ -645,7 +645,7 @@ static void data_are_no_templates(void **state)
 
 /* One alert for each level: it ends when the event has another level, and only alerts that fired are ended. A
  * recovery ends all that fired: the request that ended one of them may not have arrived. */
-static void alertmanager_keeps_and_ends(void **state)
+TEST(alertmanager_keeps_and_ends)
 {
     static const char options[] = "{\"labels\":{\"team\":\"{{ index .Tags \\\"h\\\" }}\",\"as\":\"{{ .Level }}\"}}";
     struct kap_event *ev = event("ID", KAP_LEVEL_CRITICAL, 2);
@@ -683,7 +683,7 @@ static void alertmanager_keeps_and_ends(void **state)
 }
 
 /* CRITICAL is sent, WARNING never comes here: `match` excludes it, or another member has it. */
-static void levels_that_may_have_been_sent(void **state)
+TEST(levels_that_may_have_been_sent)
 {
     struct kap_event *ev = event("skips", KAP_LEVEL_CRITICAL, 2);
     assert_int_equal(kap_sent_levels(1, ev, false), 0);
@@ -701,7 +701,7 @@ static void levels_that_may_have_been_sent(void **state)
     kap_event_unref(ev);
 }
 
-static void mail_texts(void **state)
+TEST(mail_texts)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 }, plain = { 0 };
     struct kap_event *ev = event("ID", KAP_LEVEL_CRITICAL, 2);
@@ -723,7 +723,7 @@ static void mail_texts(void **state)
 }
 
 /* Names, subjects and bodies that mean something to mail programs, and bytes that are no text. */
-static void mail_texts_stay_texts(void **state)
+TEST(mail_texts_stay_texts)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 }, plain = { 0 };
     struct kap_event *ev = event("ID", KAP_LEVEL_CRITICAL, 2);
@@ -750,7 +750,7 @@ static void mail_texts_stay_texts(void **state)
 }
 
 /* A server that takes 64 KB of headers takes every mail, and nothing of the message is lost. */
-static void long_messages(void **state)
+TEST(long_messages)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 }, message = { 0 };
     struct kap_event *ev = event("ID", KAP_LEVEL_CRITICAL, 2);
@@ -767,7 +767,7 @@ static void long_messages(void **state)
     kap_event_unref(ev);
 }
 
-static void mail_lists(void **state)
+TEST(mail_lists)
 {
     static const char *const lists[][4] = {
         { "a@x", "a@x" },
@@ -791,7 +791,7 @@ static void mail_lists(void **state)
 
 /* What holds for all services over HTTP, whatever their own rules are: a long text with markup in it arrives whole enough to be
  * read, and the answers that HTTP has words for mean what they say. */
-static void every_service(void **state)
+TEST(every_service)
 {
     static const struct {
         const char *answers[2];
@@ -841,32 +841,5 @@ static void every_service(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(answers_are_understood),
-        cmocka_unit_test(one_address_is_blocked),
-        cmocka_unit_test(every_service),
-        cmocka_unit_test(telegram_amends),
-        cmocka_unit_test(events_that_a_service_does_not_know),
-        cmocka_unit_test(late_answers),
-        cmocka_unit_test(limits_are_kept),
-        cmocka_unit_test(too_large_data_are_left_out),
-        cmocka_unit_test(what_is_refused_as_too_large_goes_without_data),
-        cmocka_unit_test(blank_messages),
-        cmocka_unit_test(markup_stays_whole),
-        cmocka_unit_test(redirects_and_tokens),
-        cmocka_unit_test(discord_by_its_version),
-        cmocka_unit_test(tags_do_not_say_how_an_alert_is),
-        cmocka_unit_test(long_messages),
-        cmocka_unit_test(mail_lists),
-        cmocka_unit_test(pushover_until_confirmed),
-        cmocka_unit_test(mentions_come_from_scripts_only),
-        cmocka_unit_test(links_come_from_scripts_only),
-        cmocka_unit_test(routing_by_tag),
-        cmocka_unit_test(data_are_no_templates),
-        cmocka_unit_test(alertmanager_keeps_and_ends),
-        cmocka_unit_test(levels_that_may_have_been_sent),
-        cmocka_unit_test(mail_texts),
-        cmocka_unit_test(mail_texts_stay_texts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -4,10 +4,9 @@
 #include "alerts/state/topics.h"
 #include "alerts/handlers/handlers.h"
 #include "base/yaml.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 struct world {
     struct kap_topics *topics;
@@ -66,7 +65,7 @@ static void apply(struct world *w, const char *topic, const char *id, enum kap_l
     kap_event_unref(ev);
 }
 
-static void publishes(void **state)
+TEST(publishes)
 {
     struct world w;
     struct kap_error err;
@@ -86,7 +85,7 @@ static void publishes(void **state)
 }
 
 /* It would go round for ever. Each time it is stored and read, as on its way to other members. */
-static void a_circle_ends(void **state)
+TEST(a_circle_ends)
 {
     struct world w;
     struct kap_error err;
@@ -111,7 +110,7 @@ static void a_circle_ends(void **state)
 }
 
 /* As the golden case topics/aggregate_handler. */
-static void aggregates(void **state)
+TEST(aggregates)
 {
     struct world w;
     struct kap_error err;
@@ -147,7 +146,7 @@ static void aggregates(void **state)
     world_close(&w);
 }
 
-static void a_replaced_aggregate_sends_what_it_has_and_a_deleted_one_does_not(void **state)
+TEST(a_replaced_aggregate_sends_what_it_has_and_a_deleted_one_does_not)
 {
     static const char yaml[] = "{topic: in, id: agg, kind: aggregate, options: {id: agg, interval: 100, topic: out}}";
     struct world w;
@@ -171,7 +170,7 @@ static void copy_item(void *to, struct kap_str item)
     kap_buf_add(to, item);
 }
 
-static void a_joining_member_ends_the_interval_that_it_has_taken(void **state)
+TEST(a_joining_member_ends_the_interval_that_it_has_taken)
 {
     KAP_AUTO_BUF struct kap_buf item = { 0 };
     struct world w[2];
@@ -191,7 +190,7 @@ static void a_joining_member_ends_the_interval_that_it_has_taken(void **state)
         world_close(&w[i]);
 }
 
-static void aggregates_groups_apart(void **state)
+TEST(aggregates_groups_apart)
 {
     struct world w;
     struct kap_error err;
@@ -222,7 +221,7 @@ static void aggregates_groups_apart(void **state)
     world_close(&w);
 }
 
-static void bad_aggregates(void **state)
+TEST(bad_aggregates)
 {
     struct world w;
     struct kap_error err;
@@ -245,14 +244,5 @@ static void bad_aggregates(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(publishes),
-        cmocka_unit_test(a_circle_ends),
-        cmocka_unit_test(aggregates),
-        cmocka_unit_test(aggregates_groups_apart),
-        cmocka_unit_test(bad_aggregates),
-        cmocka_unit_test(a_joining_member_ends_the_interval_that_it_has_taken),
-        cmocka_unit_test(a_replaced_aggregate_sends_what_it_has_and_a_deleted_one_does_not),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

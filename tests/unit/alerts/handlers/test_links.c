@@ -208,14 +208,5 @@ TEST(a_mail_has_them_in_both_parts)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_service_is_sent_links),
-        cmocka_unit_test(without_console_url_there_are_none),
-        cmocka_unit_test(a_recovery_needs_no_answer),
-        cmocka_unit_test(telegram_refuses_a_button),
-        cmocka_unit_test(telegram_has_the_link_that_answers_in_each_mode),
-        cmocka_unit_test(ntfy_takes_every_message),
-        cmocka_unit_test(a_mail_has_them_in_both_parts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

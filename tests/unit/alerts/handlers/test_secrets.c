@@ -68,6 +68,5 @@ TEST(no_handler_shows_a_secret)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(no_handler_shows_a_secret) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -52,7 +52,7 @@ static void sends(const struct kap_handler_type *t, const char *options, const c
     "\\\"v\\\"]," \
     "\\\"values\\\":[[\\\"1970-01-01T00:00:01Z\\\",2]]}]}\""
 
-static void slack(void **state)
+TEST(slack)
 {
     sends(&kap_handler_slack, "{}", CONFIG("url", "http://u/hook", "channel", "#ops", "username", "kap"),
           KAP_LEVEL_CRITICAL, "http://u/hook", "Content-Type: application/json",
@@ -65,7 +65,7 @@ static void slack(void **state)
           "\"text\":\"ID OK\"}],\"channel\":\"@me\",\"icon_emoji\":\":boom:\",\"text\":\"\",\"username\":\"bot\"}");
 }
 
-static void chat_services(void **state)
+TEST(chat_services)
 {
     sends(&kap_handler_telegram, "{\"chat-id\":\"42\",\"disable-notification\":true}",
           CONFIG("url", "http://u/bot", "token", "tgtoken", "parse-mode", "Markdown"), KAP_LEVEL_CRITICAL,
@@ -87,14 +87,14 @@ static void chat_services(void **state)
 }
 
 /* By the reference's source, services/hipchat: the vendor's pages are gone. */
-static void hipchat(void **state)
+TEST(hipchat)
 {
     sends(&kap_handler_hipchat, "{\"room\":\"ops\"}", CONFIG("url", "http://u/v2/room", "token", "a b"),
           KAP_LEVEL_CRITICAL, "http://u/v2/room/ops/notification?auth_token=a+b", NULL,
           "{\"color\":\"red\",\"from\":\"kapacitor\",\"message\":\"ID CRITICAL\",\"notify\":true}");
 }
 
-static void pagers(void **state)
+TEST(pagers)
 {
     sends(&kap_handler_pagerduty2,
           "{\"routing-key\":\"other\",\"links\":[{\"href\":\"http://x/{{ .ID }}\",\"text\":\"text {{ .Level }}\"}]}",
@@ -145,7 +145,7 @@ static void pagers(void **state)
           "\"state_message\":\"ID OK\",\"timestamp\":1}");
 }
 
-static void operations(void **state)
+TEST(operations)
 {
     sends(&kap_handler_alerta,
           "{\"resource\":\"res {{ index .Tags \\\"h\\\" }}\",\"event\":\"ev {{ .ID "
@@ -180,7 +180,7 @@ static void operations(void **state)
 }
 
 /* As the services want it today, where the reference's form is refused. */
-static void what_is_taken_today(void **state)
+TEST(what_is_taken_today)
 {
     sends(&kap_handler_discord, "{}", CONFIG("url", "http://u/hook"), KAP_LEVEL_CRITICAL, "http://u/hook?wait=true",
           NULL, "{\"embeds\":[{\"color\":16342867,\"description\":\"ID CRITICAL\"}]}");
@@ -195,7 +195,7 @@ static void what_is_taken_today(void **state)
 }
 
 /* Workflows take Adaptive Cards: learn.microsoft.com, "Create incoming webhooks with Workflows for Microsoft Teams". */
-static void teams_workflow(void **state)
+TEST(teams_workflow)
 {
     static const char card[] =
         "{\"type\":\"message\",\"attachments\":[{\"contentType\":\"application/"
@@ -211,7 +211,7 @@ static void teams_workflow(void **state)
 }
 
 /* Keys as the stock server reads them from handler files, beside those of its documentation. */
-static void other_spellings(void **state)
+TEST(other_spellings)
 {
     sends(&kap_handler_servicenow, "{\"metricname\":\"mn\",\"messagekey\":\"mk\"}", CONFIG("url", "http://u"),
           KAP_LEVEL_CRITICAL, "http://u", NULL,
@@ -230,7 +230,7 @@ static void other_spellings(void **state)
 }
 
 /* A template that does not parse is refused when the handler is defined. */
-static void bad_templates(void **state)
+TEST(bad_templates)
 {
     static const struct {
         const struct kap_handler_type *t;
@@ -256,7 +256,7 @@ static void bad_templates(void **state)
 }
 
 /* Of several configurations the handler names one; else the default one is meant. */
-static void several_configurations(void **state)
+TEST(several_configurations)
 {
     struct made m = make(&kap_handler_slack, "{}", CONFIG("workspace", "a", "url", "http://a", "default", "false"));
     const struct made other = make(&kap_handler_slack, "{\"workspace\":\"a\"}",
@@ -289,7 +289,7 @@ static bool is_duration(const struct kap_handler_type *t, const char *option)
 }
 
 /* What the service tests of the API offer fits the handlers' options, but for durations, which are texts there. */
-static void service_tests(void **state)
+TEST(service_tests)
 {
     for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++) {
         assert_true(((*t)->section != NULL) == ((*t)->tests != NULL));
@@ -310,7 +310,7 @@ static void service_tests(void **state)
 }
 
 /* The error names a service that is not enabled, and there is no retry. */
-static void not_enabled(void **state)
+TEST(not_enabled)
 {
     for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++) {
         if (!(*t)->section || strcmp((*t)->section, "httppost") == 0)
@@ -326,7 +326,7 @@ static void not_enabled(void **state)
 }
 
 /* Descriptors are complete: every option has a name somewhere, a sentence, and no two are called the same. */
-static void tables(void **state)
+TEST(tables)
 {
     for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++) {
         assert_non_null((*t)->doc);
@@ -343,14 +343,5 @@ static void tables(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(slack),          cmocka_unit_test(chat_services),
-        cmocka_unit_test(pagers),         cmocka_unit_test(operations),
-        cmocka_unit_test(not_enabled),    cmocka_unit_test(tables),
-        cmocka_unit_test(hipchat),        cmocka_unit_test(what_is_taken_today),
-        cmocka_unit_test(teams_workflow), cmocka_unit_test(other_spellings),
-        cmocka_unit_test(bad_templates),  cmocka_unit_test(several_configurations),
-        cmocka_unit_test(service_tests),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

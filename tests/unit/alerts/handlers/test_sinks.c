@@ -9,6 +9,7 @@
 #include "alerts/notify/httppost.h"
 #include "base/clock.h"
 #include "base/yaml.h"
+#include "test.h"
 
 #ifdef KAP_WITH_KAFKA
 #include <librdkafka/rdkafka.h>
@@ -23,14 +24,12 @@
 #include <jansson.h>
 #include <math.h>
 #include <poll.h>
-#include <setjmp.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdarg.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <cmocka.h>
 
 extern char **environ;
 
@@ -200,7 +199,7 @@ static void must_send(struct made *m, struct kap_event *ev)
 
 #define BODY "{\"id\":\"x\",\"message\":\"x is CRITICAL\""
 
-static void log_file(void **state)
+TEST(log_file)
 {
     struct made m;
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL);
@@ -227,7 +226,7 @@ static void log_file(void **state)
 
 /* More than go into one write, one of which has a value that JSON has not. */
 /* A pipe without a reader must not block. */
-static void log_to_a_pipe(void **state)
+TEST(log_to_a_pipe)
 {
     struct made m;
     struct kap_error err;
@@ -247,7 +246,7 @@ static void log_to_a_pipe(void **state)
     kap_event_unref(ev);
 }
 
-static void log_many(void **state)
+TEST(log_many)
 {
     enum { MANY = 100, UNDEFINED = 50 };
     struct made m;
@@ -277,7 +276,7 @@ static void log_many(void **state)
     kap_arena_free(m.a);
 }
 
-static void exec_program(void **state)
+TEST(exec_program)
 {
     struct made m;
     struct kap_error err;
@@ -306,7 +305,7 @@ static void exec_program(void **state)
     kap_event_unref(ev);
 }
 
-static void tcp(void **state)
+TEST(tcp)
 {
     struct made m;
     struct kap_error err;
@@ -335,7 +334,7 @@ static void tcp(void **state)
     kap_event_unref(ev);
 }
 
-static void post(void **state)
+TEST(post)
 {
     struct made m;
     struct kap_error err;
@@ -402,7 +401,7 @@ static void post(void **state)
     sink_close(s);
 }
 
-static void sensu(void **state)
+TEST(sensu)
 {
     struct made m;
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_WARNING);
@@ -442,7 +441,7 @@ static void wait_for_no_mails(const char *folder)
     assert_int_equal(count_mails(folder), 0);
 }
 
-static void email(void **state)
+TEST(email)
 {
     static const char server[] =
         "import asyncio, os, sys, time\n"
@@ -540,7 +539,7 @@ static void email(void **state)
 }
 
 /* A server that takes mail only after STARTTLS and a login. */
-static void email_with_tls_and_login(void **state)
+TEST(email_with_tls_and_login)
 {
     static const char server[] =
         "import ssl, sys, time\n"
@@ -599,7 +598,7 @@ static void email_with_tls_and_login(void **state)
 }
 
 /* A server that offers TLS and then has none. */
-static void email_without_the_tls_that_was_offered(void **state)
+TEST(email_without_the_tls_that_was_offered)
 {
     static const char server[] =
         "import socket, sys\n"
@@ -649,7 +648,7 @@ static void email_without_the_tls_that_was_offered(void **state)
 
 /* Servers offer login methods that fail with a password: PLAIN or LOGIN is used, and others only if there is
  * neither. */
-static void email_logs_in_by_password(void **state)
+TEST(email_logs_in_by_password)
 {
     static const char server[] =
         "import base64, socket, sys\n"
@@ -736,7 +735,7 @@ static size_t qos_offset(void)
     return p->offset;
 }
 
-static void mqtt(void **state)
+TEST(mqtt)
 {
     const int port = free_port(SOCK_STREAM), web = free_port(SOCK_STREAM);
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
@@ -814,7 +813,7 @@ static void mqtt(void **state)
 
 #ifdef KAP_WITH_MQTT
 /* Over TLS with a login; the broker keeps the message for who comes later. */
-static void mqtt_with_tls_and_login(void **state)
+TEST(mqtt_with_tls_and_login)
 {
     const int port = free_port(SOCK_STREAM), plain = free_port(SOCK_STREAM), web = free_port(SOCK_STREAM);
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
@@ -915,7 +914,7 @@ static pid_t start_snmptrapd(struct kap_arena *a, const char *conf, int port)
 
 /* Signed and encrypted in every way, as the receiver's log shows; after a restart of either side; invalid ones are
  * refused by the receiver. */
-static void snmp_trap_v3(void **state)
+TEST(snmp_trap_v3)
 {
     static const struct {
         const char *user, *options;
@@ -994,7 +993,7 @@ static void snmp_trap_v3(void **state)
     kap_event_unref(ev);
 }
 
-static void snmp_v3_options_are_checked(void **state)
+TEST(snmp_v3_options_are_checked)
 {
     static const struct {
         const char *options, *error;
@@ -1023,7 +1022,7 @@ static void snmp_v3_options_are_checked(void **state)
     }
 }
 
-static void snmp_trap(void **state)
+TEST(snmp_trap)
 {
     const int port = free_port(SOCK_DGRAM);
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
@@ -1066,7 +1065,7 @@ static rd_kafka_t *kafka_client(rd_kafka_type_t type, const char *brokers)
 }
 
 /* The token endpoint is asked as RFC 6749 section 4.4.2 has it, before a broker is spoken to. */
-static void kafka_token(void **state)
+TEST(kafka_token)
 {
     struct made m;
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL);
@@ -1095,7 +1094,7 @@ static void kafka_token(void **state)
 }
 
 /* The other broker refuses connections, again and again, which says less. */
-static void kafka_names_an_unknown_certificate(void **state)
+TEST(kafka_names_an_unknown_certificate)
 {
     struct made m;
     struct kap_error err;
@@ -1127,7 +1126,7 @@ static void kafka_names_an_unknown_certificate(void **state)
 }
 
 /* While the broker is down an event waits; afterwards the events of an ID stay in one partition. */
-static void kafka_down_and_up(void **state)
+TEST(kafka_down_and_up)
 {
     enum { EVENTS = 6, PARTITIONS = 4 };
     rd_kafka_t *host = kafka_client(RD_KAFKA_PRODUCER, NULL);
@@ -1182,7 +1181,7 @@ static void kafka_down_and_up(void **state)
     kap_arena_free(m.a);
 }
 
-static void kafka(void **state)
+TEST(kafka)
 {
     rd_kafka_t *host = kafka_client(RD_KAFKA_PRODUCER, NULL);
     rd_kafka_mock_cluster_t *cluster = rd_kafka_mock_cluster_new(host, 1);
@@ -1247,7 +1246,7 @@ static void ends_at_a_stop(struct made *m, const char *why)
 }
 
 /* The host drops packets: the queue of its socket is full. The error tells a stop from the time limit. */
-static void stop_ends_an_attempt_to_connect(void **state)
+TEST(stop_ends_an_attempt_to_connect)
 {
     int port = 0, waiting[3];
     const int fd = sink_listen(&port);
@@ -1308,36 +1307,7 @@ int main(void)
     snprintf(dir, sizeof dir, "/tmp/kap-sinks-XXXXXX");
     if (!mkdtemp(dir))
         return 1;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(log_file),
-        cmocka_unit_test(log_to_a_pipe),
-        cmocka_unit_test(log_many),
-        cmocka_unit_test(exec_program),
-        cmocka_unit_test(tcp),
-        cmocka_unit_test(post),
-        cmocka_unit_test(sensu),
-        cmocka_unit_test(stop_ends_an_attempt_to_connect),
-        cmocka_unit_test(email),
-        cmocka_unit_test(email_with_tls_and_login),
-        cmocka_unit_test(email_without_the_tls_that_was_offered),
-        cmocka_unit_test(email_logs_in_by_password),
-#ifdef KAP_WITH_MQTT
-        cmocka_unit_test(mqtt),
-        cmocka_unit_test(mqtt_with_tls_and_login),
-#endif
-#ifdef KAP_WITH_SNMP
-        cmocka_unit_test(snmp_trap),
-        cmocka_unit_test(snmp_trap_v3),
-        cmocka_unit_test(snmp_v3_options_are_checked),
-#endif
-#ifdef KAP_WITH_KAFKA
-        cmocka_unit_test(kafka),
-        cmocka_unit_test(kafka_token),
-        cmocka_unit_test(kafka_names_an_unknown_certificate),
-        cmocka_unit_test(kafka_down_and_up),
-#endif
-    };
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = run_all_tests(NULL, NULL);
     static const char *const files[] = { "log",     "many",    "exec",    "sink.py", "mail",           "mail-tls",
                                          "mail.go", "tls.key", "tls.crt", "passwd",  "mosquitto.conf", "snmptrapd.conf",
                                          "traps" };

@@ -540,17 +540,5 @@ TEST(many_alerts_are_no_trouble)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(they_are_named_by_what_is_wrong),
-        cmocka_unit_test(without_a_place_they_are_about_a_host),
-        cmocka_unit_test(an_alert_that_comes_back_continues_its_incident),
-        cmocka_unit_test(the_end_of_an_alert_that_was_removed),
-        cmocka_unit_test(an_alert_keeps_its_incident_when_another_task_reports_it),
-        cmocka_unit_test(an_alert_that_another_task_ends_is_one_problem_in_any_order),
-        cmocka_unit_test(members_agree_on_an_aggregate_whichever_topic_they_saw_first),
-        cmocka_unit_test(damaged_problems_are_refused),
-        cmocka_unit_test(the_result_is_that_of_the_model_in_any_order),
-        cmocka_unit_test(many_alerts_are_no_trouble),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

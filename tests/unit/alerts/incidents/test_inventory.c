@@ -104,11 +104,5 @@ TEST(hosts_may_have_another_tag)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_place_is_what_most_series_have_and_none_contradicts),
-        cmocka_unit_test(what_only_one_host_has_is_no_place),
-        cmocka_unit_test(silent_hosts_keep_their_place_for_a_week),
-        cmocka_unit_test(hosts_may_have_another_tag),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

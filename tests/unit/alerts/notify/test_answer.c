@@ -112,12 +112,5 @@ TEST(links_lead_to_members_that_run)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_token_has_what_was_signed),
-        cmocka_unit_test(each_change_of_a_token_is_noticed),
-        cmocka_unit_test(names_of_alerts_do_not_run_into_each_other),
-        cmocka_unit_test(tokens_are_hidden_in_texts),
-        cmocka_unit_test(links_lead_to_members_that_run),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

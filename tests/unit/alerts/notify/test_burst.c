@@ -4,10 +4,9 @@
 #include "alerts/notify/burst.h"
 #include "base/duration.h"
 #include "base/mem.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 enum { LIMIT = 3, ALERTS_MAX = 1000 };
 
@@ -52,7 +51,7 @@ static struct world send(size_t alerts, int64_t every_ns)
     return w;
 }
 
-static void number_of_messages(void **state)
+TEST(number_of_messages)
 {
     const struct world one = send(1, KAP_S), few = send(3, KAP_MS), rare = send(100, KAP_MINUTE),
                        second = send(200, 5 * KAP_MS), minute = send(200, 300 * KAP_MS);
@@ -66,7 +65,7 @@ static void number_of_messages(void **state)
     assert_true(minute.longest_ns <= 41 * KAP_S);
 }
 
-static void summary_lists_the_alerts(void **state)
+TEST(summary_lists_the_alerts)
 {
     struct kap_event *events[12];
     for (size_t i = 0; i < KAP_COUNT(events); i++) {
@@ -88,9 +87,5 @@ static void summary_lists_the_alerts(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(number_of_messages),
-        cmocka_unit_test(summary_lists_the_alerts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -3,10 +3,9 @@
 #include "alerts/notify/dispatch.h"
 #include "base/log.h"
 #include "http_sink.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 /* Two kinds of handlers: one posts the event's ID and sequence to a port, one blocks for a while. */
 
@@ -197,7 +196,7 @@ static bool wait_for(_Atomic int *v, int n)
     return *v >= n;
 }
 
-static void sends(void **state)
+TEST(sends)
 {
     struct rig r;
     rig_open(&r, 20 * KAP_MS);
@@ -213,7 +212,7 @@ static void sends(void **state)
 }
 
 /* 400 events of 20 IDs at an endpoint that is down, then back: all arrive, each ID in order. */
-static void events_survive_an_outage_of_the_endpoint(void **state)
+TEST(events_survive_an_outage_of_the_endpoint)
 {
     struct rig r;
     rig_open(&r, 10 * KAP_MS);
@@ -256,7 +255,7 @@ static void count_open(void *ctx, const struct kap_dispatch_stats *s)
 }
 
 /* One handler never answers, one rejects events, one blocks its threads. Another one is not delayed. */
-static void slow_handlers_do_not_delay_others(void **state)
+TEST(slow_handlers_do_not_delay_others)
 {
     struct rig r;
     rig_open(&r, 20 * KAP_MS);
@@ -303,7 +302,7 @@ static void is_open(void *ctx, const struct kap_dispatch_stats *s)
 }
 
 /* Two events that the endpoint rejects or never answers are retried; others are delivered meanwhile. */
-static void rejected_events_delay_their_own_id_only(void **state)
+TEST(rejected_events_delay_their_own_id_only)
 {
     for (int hangs = 0; hangs < 2; hangs++) {
         struct rig r;
@@ -333,7 +332,7 @@ static void rejected_events_delay_their_own_id_only(void **state)
 }
 
 /* After an outage the endpoint accepts all but ten events. The others are delivered between retries of these. */
-static void retries_alternate(void **state)
+TEST(retries_alternate)
 {
     struct rig r;
     rig_open(&r, 2 * KAP_MS);
@@ -356,7 +355,7 @@ static void retries_alternate(void **state)
     sink_close(s);
 }
 
-static void permanent_failures_are_given_up(void **state)
+TEST(permanent_failures_are_given_up)
 {
     struct rig r;
     rig_open_still(&r, false);
@@ -379,7 +378,7 @@ static void permanent_failures_are_given_up(void **state)
 }
 
 /* Pending events of a removed handler are delivered. If its endpoint fails, they are given up after some time. */
-static void removed_handlers_get_pending_events(void **state)
+TEST(removed_handlers_get_pending_events)
 {
     struct rig r;
     rig_open(&r, 20 * KAP_MS);
@@ -411,7 +410,7 @@ static void add_delivery(void *ctx, const struct kap_delivery_info *i)
 }
 
 /* Waiting, running and failed deliveries, including a cancelled one that will be queued again. */
-static void pending_deliveries_are_listed(void **state)
+TEST(pending_deliveries_are_listed)
 {
     struct rig r;
     rig_open(&r, 20 * KAP_S);
@@ -443,7 +442,7 @@ static void pending_deliveries_are_listed(void **state)
     sink_close(s);
 }
 
-static void old_events_are_given_up(void **state)
+TEST(old_events_are_given_up)
 {
     struct rig r;
     rig_open(&r, 2 * KAP_MS);
@@ -471,7 +470,7 @@ static void old_events_are_given_up(void **state)
 }
 
 /* Ten attempts a second: the first ten at once, the next five take half a second. */
-static void rate_limit(void **state)
+TEST(rate_limit)
 {
     struct rig r;
     rig_open(&r, 20 * KAP_MS);
@@ -497,7 +496,7 @@ static void rate_limit(void **state)
     sink_close(s);
 }
 
-static void cancelled_deliveries_are_not_made(void **state)
+TEST(cancelled_deliveries_are_not_made)
 {
     struct rig r;
     rig_open(&r, 100 * KAP_MS);
@@ -524,7 +523,7 @@ static void cancelled_deliveries_are_not_made(void **state)
 }
 
 /* A member that leads again queues its deliveries anew, and may not have read yet that an attempt has failed. */
-static void a_delivery_that_is_queued_again_between_attempts_is_made_once(void **state)
+TEST(a_delivery_that_is_queued_again_between_attempts_is_made_once)
 {
     struct rig r;
     rig_open(&r, 100 * KAP_MS);
@@ -547,7 +546,7 @@ static void a_delivery_that_is_queued_again_between_attempts_is_made_once(void *
 }
 
 /* An event that follows from the end of an attempt is queued late, but is sent first. */
-static void order_across_event_ids(void **state)
+TEST(order_across_event_ids)
 {
     struct rig r;
     rig_open_still(&r, true);
@@ -577,7 +576,7 @@ static void order_across_event_ids(void **state)
 
 /* During the first attempt further events are queued. They are then sent in one attempt, and each has its own
  * verdict. */
-static void waiting_events_are_combined(void **state)
+TEST(waiting_events_are_combined)
 {
     struct rig r;
     rig_open(&r, 20 * KAP_MS);
@@ -608,7 +607,7 @@ static void send_at(struct rig *r, const char *id, uint64_t order)
 
 /* The second event of "a" is queued when the first one is delivered; "b" and "c" have later positions. An announced
  * event that is not queued, as another member delivers it, delays the others for a short time only. */
-static void events_are_sent_in_order(void **state)
+TEST(events_are_sent_in_order)
 {
     struct rig r;
     rig_open_still(&r, false);
@@ -644,7 +643,7 @@ static void begin_asking(struct rig *r)
 }
 
 /* A delivery that is cancelled during the connection is not sent and not reported. */
-static void attempts_can_be_cancelled_before_sending(void **state)
+TEST(attempts_can_be_cancelled_before_sending)
 {
     struct rig r;
     begin_asking(&r);
@@ -672,7 +671,7 @@ static void attempts_can_be_cancelled_before_sending(void **state)
     rig_close(&r);
 }
 
-static void no_event_is_sent_without_a_lease(void **state)
+TEST(no_event_is_sent_without_a_lease)
 {
     struct rig r;
     begin_asking(&r);
@@ -689,7 +688,7 @@ static void no_event_is_sent_without_a_lease(void **state)
 }
 
 /* Other members are unreachable: the event is sent when the endpoint has been reachable for some time. */
-static void isolated_members_wait_for_a_stable_network(void **state)
+TEST(isolated_members_wait_for_a_stable_network)
 {
     struct rig r;
     rig_open_still(&r, false);
@@ -714,7 +713,7 @@ static void isolated_members_wait_for_a_stable_network(void **state)
     sink_close(s);
 }
 
-static void a_fresh_event_does_not_wait_where_the_network_is_known_to_work(void **state)
+TEST(a_fresh_event_does_not_wait_where_the_network_is_known_to_work)
 {
     struct rig r;
     rig_open_still(&r, false);
@@ -729,26 +728,5 @@ static void a_fresh_event_does_not_wait_where_the_network_is_known_to_work(void 
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(sends),
-        cmocka_unit_test(events_survive_an_outage_of_the_endpoint),
-        cmocka_unit_test(slow_handlers_do_not_delay_others),
-        cmocka_unit_test(rejected_events_delay_their_own_id_only),
-        cmocka_unit_test(retries_alternate),
-        cmocka_unit_test(permanent_failures_are_given_up),
-        cmocka_unit_test(removed_handlers_get_pending_events),
-        cmocka_unit_test(pending_deliveries_are_listed),
-        cmocka_unit_test(old_events_are_given_up),
-        cmocka_unit_test(rate_limit),
-        cmocka_unit_test(cancelled_deliveries_are_not_made),
-        cmocka_unit_test(a_delivery_that_is_queued_again_between_attempts_is_made_once),
-        cmocka_unit_test(order_across_event_ids),
-        cmocka_unit_test(waiting_events_are_combined),
-        cmocka_unit_test(events_are_sent_in_order),
-        cmocka_unit_test(attempts_can_be_cancelled_before_sending),
-        cmocka_unit_test(no_event_is_sent_without_a_lease),
-        cmocka_unit_test(isolated_members_wait_for_a_stable_network),
-        cmocka_unit_test(a_fresh_event_does_not_wait_where_the_network_is_known_to_work),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -42,6 +42,5 @@ TEST(events_are_listed_until_delivered)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(events_are_listed_until_delivered) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -80,9 +80,5 @@ TEST(urls_are_shown_without_users_queries_and_keys)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(secret_values_are_removed),
-                                        cmocka_unit_test(values_after_secret_names_are_removed),
-                                        cmocka_unit_test(long_texts_are_truncated_between_characters),
-                                        cmocka_unit_test(urls_are_shown_without_users_queries_and_keys) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

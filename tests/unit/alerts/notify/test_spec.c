@@ -1,11 +1,10 @@
 #include "alerts/notify/spec.h"
 #include "base/mem.h"
 #include "base/yaml.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
-#include <cmocka.h>
 
 static void check_spec(const char *yaml, const char *topic, const char *message)
 {
@@ -28,7 +27,7 @@ static void check_spec(const char *yaml, const char *topic, const char *message)
 }
 
 /* The messages about IDs are those of the golden case topics/handler_bad. */
-static void specs(void **state)
+TEST(specs)
 {
     check_spec("{id: h-1.x_y, topic: t, kind: log, match: 'changed()', options: {path: /x}}", NULL, NULL);
     check_spec("{id: \"gr\xc3\xbc\xc3\x9f\", kind: log}", "t", NULL);
@@ -48,8 +47,5 @@ static void specs(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(specs),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -41,7 +41,7 @@ static bool is_silenced(struct kap_silences *ss, const struct kap_event *ev, int
     return holding(ss, ev, NULL, now_ns) > 0;
 }
 
-static void round_trip(void **state)
+TEST(round_trip)
 {
     struct kap_silence s = silence(
         "{\"id\": \"a\", \"topic\": \"cpu*\", \"event\": \"x\", \"tags\": {\"host\": \"web*\"},"
@@ -62,7 +62,7 @@ static void round_trip(void **state)
     kap_silence_done(&s);
 }
 
-static void matchers_and_start_time(void **state)
+TEST(matchers_and_start_time)
 {
     struct kap_silence s = silence(
         "{\"id\": \"a\", \"author\": \"ann\", \"duration\": \"1h\", \"starts\": \"1970-01-01T01:00:00Z\","
@@ -99,7 +99,7 @@ static void matchers_and_start_time(void **state)
     kap_silences_free(all);
 }
 
-static void a_tag_with_the_name_of_a_label_has_a_prefix(void **state)
+TEST(a_tag_with_the_name_of_a_label_has_a_prefix)
 {
     struct kap_silence of_tag = silence(
         "{\"duration\": \"1h\", \"matchers\": [{\"name\": \"tag.topic\", \"value\": \"orders\"}]}");
@@ -118,7 +118,7 @@ static void a_tag_with_the_name_of_a_label_has_a_prefix(void **state)
 
 /* A silence that matches all events without a tag would silence nearly all alerts. As in Alertmanager, at least one
  * matcher must not match "". */
-static void boundless_silences_are_rejected(void **state)
+TEST(boundless_silences_are_rejected)
 {
     static const struct {
         const char *members;
@@ -162,7 +162,7 @@ static void boundless_silences_are_rejected(void **state)
     kap_event_unref(without);
 }
 
-static void errors_name_the_member(void **state)
+TEST(errors_name_the_member)
 {
     static const char *const bad[][2] = {
         { "[]", "silence: must be an object" },
@@ -190,7 +190,7 @@ static void errors_name_the_member(void **state)
     }
 }
 
-static void matches_until_it_expires(void **state)
+TEST(matches_until_it_expires)
 {
     struct kap_silences *ss = kap_silences_new();
     struct kap_event *warn = sample_event("cpu_load", "x", KAP_LEVEL_WARNING);
@@ -235,7 +235,7 @@ static void holds_at(const struct kap_silence *s, const struct moment *at, size_
 }
 
 /* Windows follow the wall clock of the zone, also on days with a change of daylight saving time. */
-static void windows_recur_in_their_zone(void **state)
+TEST(windows_recur_in_their_zone)
 {
     static const struct moment weekdays[] = {
         { "2026-01-09T20:59:59Z", false }, /* a Friday; 22:00 there */
@@ -268,7 +268,7 @@ static void windows_recur_in_their_zone(void **state)
 }
 
 /* An acknowledgement silences repetitions, but not a higher level or the end. Then it is over. */
-static void acknowledgements_last_until_ok(void **state)
+TEST(acknowledgements_last_until_ok)
 {
     static const char taken[] = "{\"id\": \"a\", \"kind\": \"on-it\", \"until\": \"ok\", \"author\": \"ann\","
                                 " \"alerts\": [{\"topic\": \"t\", \"event\": \"x/*\", \"level\": \"WARNING\"},"
@@ -303,7 +303,7 @@ static void ignore(void *ctx, const struct kap_silence *s, const struct kap_sile
 {
 }
 
-static void acknowledgements_end_when_the_alert_gets_worse(void **state)
+TEST(acknowledgements_end_when_the_alert_gets_worse)
 {
     static const char taken[] = "{\"id\": \"a\", \"kind\": \"on-it\", \"until\": \"ok\", \"author\": \"ann\","
                                 " \"created\": \"1970-01-01T00:20:00Z\","
@@ -338,16 +338,5 @@ static void acknowledgements_end_when_the_alert_gets_worse(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(round_trip),
-        cmocka_unit_test(matchers_and_start_time),
-        cmocka_unit_test(a_tag_with_the_name_of_a_label_has_a_prefix),
-        cmocka_unit_test(boundless_silences_are_rejected),
-        cmocka_unit_test(errors_name_the_member),
-        cmocka_unit_test(matches_until_it_expires),
-        cmocka_unit_test(windows_recur_in_their_zone),
-        cmocka_unit_test(acknowledgements_last_until_ok),
-        cmocka_unit_test(acknowledgements_end_when_the_alert_gets_worse),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

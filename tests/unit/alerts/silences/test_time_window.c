@@ -168,8 +168,5 @@ TEST(no_character_is_left_unread)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(typed_forms),
-                                        cmocka_unit_test(each_spelling_is_read_as_it_was_meant),
-                                        cmocka_unit_test(no_character_is_left_unread) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -439,15 +439,15 @@ static inline int world_teardown(void **cmocka_state)
     return 0;
 }
 
-/* Defines a test that gets a new world as `w`, and lists it. */
-#define WORLD_TEST(name) \
+/* Defines a test that gets a new world as `w`. */
+#define WORLD_TEST(name) WORLD_TEST_WITH(name, world_setup, world_teardown)
+#define WORLD_TEST_WITH(name, setup, teardown) \
     static void name##_in(struct world *w); \
-    TEST(name) \
+    TEST_WITH(name, setup, teardown) \
     { \
         name##_in(*cmocka_state); \
     } \
     static void name##_in(struct world *w)
-#define IN_WORLD(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 static inline void check_same_rows(const struct world *w, struct kap_topics *a, struct kap_topics *b)
 {

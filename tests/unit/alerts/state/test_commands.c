@@ -398,26 +398,5 @@ WORLD_TEST(a_sender_has_time_to_repeat_its_alerts_after_a_start)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        IN_WORLD(alerts_of_a_deleted_task_end_after_five_minutes),
-        IN_WORLD(a_task_that_is_defined_again_in_time_keeps_its_alerts),
-        IN_WORLD(a_renamed_task_continues_its_alert_and_ends_it),
-        IN_WORLD(alerts_of_a_disabled_task_stay_open_without_repetitions_and_steps),
-        IN_WORLD(a_new_threshold_ends_nothing),
-        IN_WORLD(an_alert_that_no_node_selects_ends_after_five_minutes),
-        IN_WORLD(a_changed_barrier_ends_the_alert_of_a_group_that_stays_silent),
-        IN_WORLD(a_group_that_the_new_rule_selects_keeps_its_alert),
-        IN_WORLD(a_group_with_a_new_id_ends_its_alert_at_once),
-        IN_WORLD(an_alert_moves_with_the_number_of_its_node),
-        IN_WORLD(a_deleted_group_ends_its_alert_unless_it_has_come_back),
-        IN_WORLD(a_pager_gets_the_level_that_is_left_although_its_match_has_skipped_it),
-        IN_WORLD(a_deleted_group_ends_the_alert_that_an_earlier_run_has_left),
-        IN_WORLD(a_deleted_group_leaves_an_id_open_that_it_shares),
-        IN_WORLD(a_user_ends_one_occurrence_in_all_of_its_topics),
-        IN_WORLD(the_present_level_follows_a_late_notification_of_a_former_leader),
-        IN_WORLD(a_posted_alert_ends_unless_it_is_repeated),
-        IN_WORLD(a_posted_alert_is_open_while_one_of_its_senders_says_so),
-        IN_WORLD(a_sender_has_time_to_repeat_its_alerts_after_a_start),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

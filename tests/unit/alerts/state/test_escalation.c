@@ -296,29 +296,5 @@ WORLD_TEST(a_worse_alert_of_a_storm_gets_a_page_of_its_own)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        IN_WORLD(contacts_and_steps_follow_at_their_times),
-        IN_WORLD(after_a_pause_of_the_server_it_takes_one_step),
-        IN_WORLD(those_who_were_notified_get_changes_and_the_end),
-        IN_WORLD(a_lost_end_does_not_bring_a_later_step_forward),
-        IN_WORLD(a_step_that_refuses_is_followed_at_once),
-        IN_WORLD(a_contact_has_failed_after_twenty_seconds),
-        IN_WORLD(it_is_reported_if_nobody_was_reached),
-        IN_WORLD(a_command_takes_one_step),
-        IN_WORLD(a_round_begins_with_the_first_match_and_outlasts_a_dip),
-        IN_WORLD(a_higher_level_begins_a_round),
-        IN_WORLD(the_end_of_a_hold_begins_a_round),
-        IN_WORLD(repeat_begins_a_round_after_the_last_step),
-        IN_WORLD(each_occurrence_begins_with_the_first_step),
-        IN_WORLD(the_steps_belong_to_the_schedule_and_not_to_the_handler),
-        IN_WORLD(times_of_a_clock_that_was_ahead_count_from_now),
-        IN_WORLD(a_new_shift_gets_an_acknowledged_alert_without_steps),
-        IN_WORLD(a_new_shift_gets_an_open_alert_and_the_next_person_does_not),
-        IN_WORLD(a_person_is_notified_of_a_hand_over_once),
-        IN_WORLD(a_pager_gets_one_page_for_a_storm_and_its_end_with_the_last_alert),
-        IN_WORLD(a_worse_alert_of_a_storm_gets_a_page_of_its_own),
-        IN_WORLD(an_alert_follows_the_steps_of_its_incident),
-        IN_WORLD(the_acknowledgement_of_an_incident_covers_alerts_that_are_not_worse),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

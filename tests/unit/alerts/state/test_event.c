@@ -1,11 +1,10 @@
 #include "alerts/state/details.h"
 #include "sample.h"
 #include "lang/template/template.h"
+#include "test.h"
 
 #include <stdio.h>
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 static void event_text(const struct kap_event *ev, struct kap_buf *out)
 {
@@ -14,7 +13,7 @@ static void event_text(const struct kap_event *ev, struct kap_buf *out)
     kap_event_json(ev, &j);
 }
 
-static void test_levels(void **state)
+TEST(test_levels)
 {
     enum kap_level l;
     assert_true(kap_level_parse(KAP_STR("warn"), &l));
@@ -30,7 +29,7 @@ static void test_levels(void **state)
 }
 
 /* The members and their order are those of the golden case alert/levels_basic. */
-static void test_json(void **state)
+TEST(test_json)
 {
     struct kap_event *ev = sample_event("t", "cpu:host=a", KAP_LEVEL_INFO);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -50,7 +49,7 @@ static void test_json(void **state)
     kap_event_unref(ev);
 }
 
-static void test_binary_round_trip(void **state)
+TEST(test_binary_round_trip)
 {
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL), *back;
     struct kap_error err;
@@ -77,7 +76,7 @@ static void test_binary_round_trip(void **state)
 }
 
 /* Truncated forms and forms with a wrong byte are rejected or read, without memory errors. */
-static void test_binary_damaged(void **state)
+TEST(test_binary_damaged)
 {
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL), *back;
     struct kap_error err;
@@ -130,7 +129,7 @@ static void rendered(const struct kap_event *ev, struct kap_buf *out)
 
 /* Details equal the result of the template, and its form in a JSON string: for every byte at every position, and for
  * all kinds of runes. */
-static void test_whole_details(void **state)
+TEST(test_whole_details)
 {
     static const char runes[] = "\xc3\xa4+\xe2\x80\xa8<\xf0\x9f\x98\x80\xed\xa0\x80'\xff";
     for (int c = 0; c < 257; c++) {
@@ -172,7 +171,7 @@ static void test_whole_details(void **state)
     }
 }
 
-static void test_derive(void **state)
+TEST(test_derive)
 {
     struct kap_event *ev = sample_event("a", "x", KAP_LEVEL_INFO);
     struct kap_event *b = kap_event_derive(ev, KAP_STR("b"));
@@ -189,9 +188,5 @@ static void test_derive(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_levels),         cmocka_unit_test(test_json),   cmocka_unit_test(test_binary_round_trip),
-        cmocka_unit_test(test_binary_damaged), cmocka_unit_test(test_derive), cmocka_unit_test(test_whole_details),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

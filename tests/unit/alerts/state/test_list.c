@@ -80,7 +80,7 @@ static size_t size_of(struct kap_topics *ts)
     return n;
 }
 
-WORLD_TEST(stores_start_and_worst_level)
+WORLD_TEST_WITH(stores_start_and_worst_level, setup, teardown)
 {
     raise_at(w, "t", "x", KAP_LEVEL_WARNING, 0);
     raise_at(w, "t", "x", KAP_LEVEL_CRITICAL, 10);
@@ -102,7 +102,7 @@ WORLD_TEST(stores_start_and_worst_level)
     }
 }
 
-WORLD_TEST(changes_say_whether_they_are_held_or_stored)
+WORLD_TEST_WITH(changes_say_whether_they_are_held_or_stored, setup, teardown)
 {
     silence(w, "{id: s, topic: t, duration: 1h}");
     raise_level(w, KAP_LEVEL_WARNING);
@@ -110,7 +110,7 @@ WORLD_TEST(changes_say_whether_they_are_held_or_stored)
     assert_string_equal(reported(w), "x OK>WARNING silent,x OK>WARNING stored,");
 }
 
-WORLD_TEST(topics_share_an_alert)
+WORLD_TEST_WITH(topics_share_an_alert, setup, teardown)
 {
     raise_at(w, "main:t:alert2", "x", KAP_LEVEL_CRITICAL, 0);
     raise_at(w, "cpu", "x", KAP_LEVEL_CRITICAL, 0);
@@ -128,7 +128,7 @@ WORLD_TEST(topics_share_an_alert)
     assert_string_equal(reported(w), "x OK>CRITICAL,");
 }
 
-WORLD_TEST(ended_alerts_are_kept_for_an_hour_with_acknowledgement)
+WORLD_TEST_WITH(ended_alerts_are_kept_for_an_hour_with_acknowledgement, setup, teardown)
 {
     raise_at(w, "t", "never", KAP_LEVEL_OK, 0);
     raise_at(w, "t", "taken", KAP_LEVEL_WARNING, 0);
@@ -159,7 +159,7 @@ static void note_over(void *ctx, const struct kap_silence *s)
         kap_buf_add(&w->sent, s->id);
 }
 
-WORLD_TEST(a_silence_until_ok_is_over_when_all_of_its_alerts_have_ended)
+WORLD_TEST_WITH(a_silence_until_ok_is_over_when_all_of_its_alerts_have_ended, setup, teardown)
 {
     raise_at(w, "t", "x", KAP_LEVEL_WARNING, 0);
     raise_at(w, "t", "y", KAP_LEVEL_WARNING, 0);
@@ -180,7 +180,7 @@ WORLD_TEST(a_silence_until_ok_is_over_when_all_of_its_alerts_have_ended)
     SENT(w, "a");
 }
 
-WORLD_TEST(lists_notifications_of_the_level)
+WORLD_TEST_WITH(lists_notifications_of_the_level, setup, teardown)
 {
     add_handler(w, "chat", "");
     w->failing = "chat";
@@ -200,7 +200,7 @@ WORLD_TEST(lists_notifications_of_the_level)
     assert_int_equal(find(w, "t", "x")->nresults, 0);
 }
 
-WORLD_TEST(a_state_without_cells_has_its_level_since_it_began)
+WORLD_TEST_WITH(a_state_without_cells_has_its_level_since_it_began, setup, teardown)
 {
     struct kap_event *ev = event_at(w, "t", "x", KAP_LEVEL_CRITICAL, 0);
     ev->duration_ns = 100 * KAP_S;
@@ -211,7 +211,7 @@ WORLD_TEST(a_state_without_cells_has_its_level_since_it_began)
 }
 
 /* As a clock that is set back, or a batch query, gives them: each event has an older time than the one before. */
-WORLD_TEST(events_count_in_the_order_of_their_topic)
+WORLD_TEST_WITH(events_count_in_the_order_of_their_topic, setup, teardown)
 {
     static const enum kap_level levels[] = { KAP_LEVEL_CRITICAL, KAP_LEVEL_OK, KAP_LEVEL_WARNING, KAP_LEVEL_OK };
     for (size_t i = 0; i < KAP_COUNT(levels); i++) {
@@ -228,7 +228,7 @@ WORLD_TEST(events_count_in_the_order_of_their_topic)
     assert_string_equal(reported(w), "x OK>CRITICAL,x CRITICAL>OK,x OK>WARNING,x WARNING>OK,");
 }
 
-WORLD_TEST(a_topic_that_lags_repeats_no_change)
+WORLD_TEST_WITH(a_topic_that_lags_repeats_no_change, setup, teardown)
 {
     static const char *const topics[] = { "main:t:alert2", "cpu" };
     for (size_t i = 0; i < KAP_COUNT(topics); i++) {
@@ -239,7 +239,7 @@ WORLD_TEST(a_topic_that_lags_repeats_no_change)
     assert_string_equal(reported(w), "x OK>CRITICAL,x CRITICAL>OK,");
 }
 
-WORLD_TEST(a_published_copy_is_not_the_main_topic_after_a_start)
+WORLD_TEST_WITH(a_published_copy_is_not_the_main_topic_after_a_start, setup, teardown)
 {
     struct kap_event *ev = sample_event("main:t:alert2", "x", KAP_LEVEL_CRITICAL),
                      *copy = sample_event("d", "x", KAP_LEVEL_CRITICAL);
@@ -325,7 +325,7 @@ static void compress(struct kap_topics *ts, int64_t now_ns)
         now_ns = kap_topics_tick(ts, now_ns);
 }
 
-WORLD_TEST(compressed_alerts_are_unchanged)
+WORLD_TEST_WITH(compressed_alerts_are_unchanged, setup, teardown)
 {
     static const char *const ids[] = { "taken", "x", "" };
     KAP_AUTO_BUF struct kap_buf before = { 0 }, after = { 0 };
@@ -357,7 +357,7 @@ WORLD_TEST(compressed_alerts_are_unchanged)
 }
 
 /* What the list needs beside the states of the topic, which stay when it has forgotten the alerts. */
-WORLD_TEST(ended_alerts_use_little_memory)
+WORLD_TEST_WITH(ended_alerts_use_little_memory, setup, teardown)
 {
     enum { ALERTS = 5000, BYTES = 240 };
     struct kap_topics *ts = follower(w); /* it reports no changes */
@@ -442,21 +442,5 @@ TEST(filters)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(stores_start_and_worst_level, setup, teardown),
-        cmocka_unit_test_setup_teardown(changes_say_whether_they_are_held_or_stored, setup, teardown),
-        cmocka_unit_test_setup_teardown(topics_share_an_alert, setup, teardown),
-        cmocka_unit_test_setup_teardown(ended_alerts_are_kept_for_an_hour_with_acknowledgement, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_silence_until_ok_is_over_when_all_of_its_alerts_have_ended, setup, teardown),
-        cmocka_unit_test_setup_teardown(lists_notifications_of_the_level, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_state_without_cells_has_its_level_since_it_began, setup, teardown),
-        cmocka_unit_test_setup_teardown(events_count_in_the_order_of_their_topic, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_topic_that_lags_repeats_no_change, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_published_copy_is_not_the_main_topic_after_a_start, setup, teardown),
-        cmocka_unit_test(changes_that_a_reader_reports_are_settled_by_the_thread),
-        cmocka_unit_test_setup_teardown(compressed_alerts_are_unchanged, setup, teardown),
-        cmocka_unit_test_setup_teardown(ended_alerts_use_little_memory, setup, teardown),
-        cmocka_unit_test(filters),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

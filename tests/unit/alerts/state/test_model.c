@@ -419,6 +419,5 @@ TEST(random_histories)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(random_histories) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -496,41 +496,5 @@ WORLD_TEST(a_disabled_task_inhibits_nothing)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        IN_WORLD(a_pager_gets_the_end_during_a_silence_and_a_chat_after_it),
-        IN_WORLD(a_pager_gets_the_end_outside_its_hours),
-        IN_WORLD(a_pager_gets_the_end_after_its_handler_was_removed),
-        IN_WORLD(the_next_leader_can_deliver_the_end_to_a_former_address),
-        IN_WORLD(the_end_for_a_former_address_waits_for_the_problem),
-        IN_WORLD(a_new_address_is_sent_a_problem_that_came_back_during_a_silence),
-        IN_WORLD(a_renamed_handler_repeats_nothing),
-        IN_WORLD(a_handler_that_is_renamed_during_an_outage_sends_the_problem_again),
-        IN_WORLD(a_handler_that_is_renamed_during_a_silence_gets_the_end),
-        IN_WORLD(the_last_alert_with_an_id_ends_the_incident),
-        IN_WORLD(the_last_group_with_an_id_ends_the_incident),
-        IN_WORLD(changed_tells_a_pager_of_the_row_and_not_of_the_latest_group),
-        IN_WORLD(an_end_that_does_not_match_needs_always_end),
-        IN_WORLD(no_recoveries_sends_no_end),
-        IN_WORLD(a_silence_holds_all_but_those_that_ignore_it),
-        IN_WORLD(a_handler_waits_for_its_hours),
-        IN_WORLD(an_alert_that_outgrows_its_acknowledgement_waits_for_the_hours),
-        IN_WORLD(an_acknowledgement_holds_one_occurrence_until_it_gets_worse),
-        IN_WORLD(each_event_that_matches_is_sent),
-        IN_WORLD(the_end_of_a_missed_problem_is_not_sent),
-        IN_WORLD(a_handler_that_refuses_is_left_alone_until_it_is_changed),
-        IN_WORLD(a_refusal_counts_after_the_clock_was_set_back),
-        IN_WORLD(an_event_that_does_not_match_leaves_a_refused_alert_owed),
-        IN_WORLD(a_refused_problem_has_no_end),
-        IN_WORLD(a_new_handler_gets_open_alerts_unless_it_gets_each_event),
-        IN_WORLD(a_handler_that_comes_back_gets_what_it_has_missed),
-        IN_WORLD(a_handler_that_has_the_level_needs_no_catch_up),
-        IN_WORLD(a_catch_up_that_the_next_leader_lacks_is_sent_again),
-        IN_WORLD(an_open_alert_is_repeated_from_the_latest_notification),
-        IN_WORLD(repetitions_go_on_after_a_hold),
-        IN_WORLD(an_inhibitor_holds_its_category_and_tags),
-        IN_WORLD(an_inhibited_alert_is_sent_when_its_last_inhibitor_ends),
-        IN_WORLD(an_alert_that_ends_with_its_inhibitor_is_not_sent),
-        IN_WORLD(a_disabled_task_inhibits_nothing),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -332,24 +332,5 @@ WORLD_TEST(the_steps_of_another_occurrence_are_dropped)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        IN_WORLD(converted_rows_notify_nobody),
-        IN_WORLD(an_event_may_come_before_the_first_review),
-        IN_WORLD(what_a_silence_has_held_back_is_sent_after_it),
-        IN_WORLD(an_acknowledgement_outlasts_the_conversion),
-        IN_WORLD(an_escalation_continues_at_the_step_that_its_contacts_show),
-        IN_WORLD(a_converted_posted_alert_keeps_its_expiry),
-        IN_WORLD(what_only_the_other_side_has_done_is_not_done_again),
-        IN_WORLD(a_pager_is_sent_the_state_again_if_the_other_side_was_behind),
-        IN_WORLD(a_pager_is_not_sent_the_state_again_if_the_other_side_has_sent_nothing),
-        IN_WORLD(steps_that_a_side_could_not_send_wake_nobody_for_the_next_occurrence),
-        IN_WORLD(what_both_sides_have_sent_is_not_sent_again),
-        IN_WORLD(the_end_of_a_silence_is_sent_once_if_the_other_side_has_not_seen_it),
-        IN_WORLD(the_end_of_a_silence_is_sent_once_if_the_other_side_could_not_send_it),
-        IN_WORLD(a_destination_that_may_have_another_level_gets_the_present_one),
-        IN_WORLD(people_whom_only_the_other_side_has_notified_get_the_end),
-        IN_WORLD(the_further_step_counts_on_either_side),
-        IN_WORLD(the_steps_of_another_occurrence_are_dropped),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -6,11 +6,10 @@
 #include "base/duration.h"
 #include "base/random.h"
 #include "base/yaml.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
 #include <time.h>
-#include <cmocka.h>
 
 /* An external kind, and an internal one that counts events. */
 
@@ -174,7 +173,7 @@ static void copy_row(struct kap_topics *from, struct kap_topics *to, const char 
     kap_topics_load_row(to, row, kap_buf_str(&packed), true);
 }
 
-static void ends_of_unsent_problems_are_not_sent(void **state)
+TEST(ends_of_unsent_problems_are_not_sent)
 {
     silences = kap_silences_new();
     struct kap_topics *ts = kap_topics_new(
@@ -202,7 +201,7 @@ static void ends_of_unsent_problems_are_not_sent(void **state)
     kap_silences_free(silences);
 }
 
-static void states_and_levels(void **state)
+TEST(states_and_levels)
 {
     struct kap_topics *ts = open_topics(true);
     enum kap_level previous;
@@ -231,7 +230,7 @@ static void states_and_levels(void **state)
 }
 
 /* A published event keeps the previous level of the other topic, until this topic has a state of the ID. */
-static void published_events(void **state)
+TEST(published_events)
 {
     struct kap_topics *ts = open_topics(true);
     for (int known = 0; known <= 1; known++) {
@@ -248,7 +247,7 @@ static void published_events(void **state)
 }
 
 /* Messages are those of the golden case topics/handler_bad. */
-static void invalid_handlers(void **state)
+TEST(invalid_handlers)
 {
     struct kap_topics *ts = open_topics(true);
     put(ts, "{topic: t, id: h, kind: out}");
@@ -281,7 +280,7 @@ static void invalid_handlers(void **state)
 }
 
 /* The expressions are those of the golden case topics/match_expressions. */
-static void matches(void **state)
+TEST(matches)
 {
     struct kap_topics *ts = open_topics(true);
     put(ts, "{topic: t, id: absent, kind: out, match: '\"nope\" == ''x'''}");
@@ -310,7 +309,7 @@ static void matches(void **state)
     kap_topics_free(ts);
 }
 
-static void internal_handlers_run_here_and_tick(void **state)
+TEST(internal_handlers_run_here_and_tick)
 {
     struct kap_topics *ts = open_topics(true);
     put(ts, "{topic: t, id: in, kind: in}");
@@ -333,7 +332,7 @@ static void internal_handlers_run_here_and_tick(void **state)
     kap_topics_free(ts);
 }
 
-static void delete_keeps_handlers(void **state)
+TEST(delete_keeps_handlers)
 {
     struct kap_topics *ts = open_topics(true);
     put(ts, "{topic: t, id: h, kind: out}");
@@ -346,7 +345,7 @@ static void delete_keeps_handlers(void **state)
     kap_topics_free(ts);
 }
 
-static void anonymous_topics_come_back(void **state)
+TEST(anonymous_topics_come_back)
 {
     const struct kap_str name = KAP_STR("main:task:alert2");
     for (int persist = 0; persist < 2; persist++) {
@@ -393,7 +392,7 @@ static bool lacks_script(struct kap_topics *ts, const char *topic, const char *r
 }
 
 /* Events arrive from other members. When the task is changed there, it has other handlers. */
-static void handlers_of_a_task_that_runs_elsewhere(void **state)
+TEST(handlers_of_a_task_that_runs_elsewhere)
 {
     const struct kap_str name = KAP_STR("main:task:alert2");
     struct kap_topics *ts = open_topics(true);
@@ -419,7 +418,7 @@ static void handlers_of_a_task_that_runs_elsewhere(void **state)
 
 /* Pending events for handlers of a disabled or deleted task are delivered, including events that reach the topic after
  * that. */
-static void handlers_outlive_their_task(void **state)
+TEST(handlers_outlive_their_task)
 {
     const struct kap_str name = KAP_STR("main:task:alert2");
     struct kap_topics *ts = open_topics(true);
@@ -455,7 +454,7 @@ static void note_handler(void *ctx, struct kap_str topic, struct kap_str id)
 }
 
 /* A deleted task: its script and the data of its deliveries are removed as well. */
-static void handlers_of_deleted_tasks_are_removed_after_delivery(void **state)
+TEST(handlers_of_deleted_tasks_are_removed_after_delivery)
 {
     const struct kap_str name = KAP_STR("main:task:alert2");
     KAP_AUTO_BUF struct kap_buf gone = { 0 };
@@ -490,7 +489,7 @@ static void note_deletion(void *ctx, struct kap_str topic)
 }
 
 /* The store is told also without `persist`, as it passes the deletion on to the other members. */
-static void commands_delete_topics(void **state)
+TEST(commands_delete_topics)
 {
     KAP_AUTO_BUF struct kap_buf deleted = { 0 };
     struct kap_topics *ts = kap_topics_new(&(struct kap_topics_options){
@@ -513,7 +512,7 @@ static void commands_delete_topics(void **state)
     kap_topics_free(ts);
 }
 
-static void states_of_deleted_tasks_are_removed(void **state)
+TEST(states_of_deleted_tasks_are_removed)
 {
     struct kap_topics *ts = open_topics(true);
     struct kap_event_state st;
@@ -557,7 +556,7 @@ static void section_env(void *ctx, const struct kap_handler_type *type, struct k
     ret->nconfigs = 1;
 }
 
-static void handlers_of_the_configuration(void **state)
+TEST(handlers_of_the_configuration)
 {
     static const struct kap_handler_type *const with_global[] = { &global_type, NULL };
     const struct kap_topics_options opts = { .types = with_global, .env = section_env };
@@ -586,7 +585,7 @@ static void handlers_of_the_configuration(void **state)
     kap_graph_unref(g);
 }
 
-static void restored_states(void **state)
+TEST(restored_states)
 {
     struct kap_topics *ts = open_topics(true);
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_WARNING);
@@ -618,7 +617,7 @@ static size_t apply_at(struct kap_topics *ts, int64_t time_ns, enum kap_level le
 
 /* After a recovery that is not sent the next incident is a change, also after a start. Its previous level is the one
  * that was sent last. */
-static void unsent_recoveries_change_the_state(void **state)
+TEST(unsent_recoveries_change_the_state)
 {
     struct kap_topics *ts = open_topics(true), *later = open_topics(true);
     struct kap_decision m = { 0 };
@@ -646,7 +645,7 @@ static void unsent_recoveries_change_the_state(void **state)
 }
 
 /* Of a replay only events newer than the state are applied. The time of live data is not checked. */
-static void replays_do_not_replace_newer_states(void **state)
+TEST(replays_do_not_replace_newer_states)
 {
     struct kap_topics *ts = open_topics(true);
     struct kap_event_state st;
@@ -685,7 +684,7 @@ static void take(struct kap_topics *ts, int n, enum kap_level level, const char 
     kap_decision_done(&m);
 }
 
-static void compressed_states_are_unchanged(void **state)
+TEST(compressed_states_are_unchanged)
 {
     struct kap_topics *ts = open_topics(true);
     struct kap_buf before[100] = { 0 }, after = { 0 };
@@ -719,7 +718,7 @@ static void compressed_states_are_unchanged(void **state)
     kap_topics_free(ts);
 }
 
-static void compressed_states_use_little_memory(void **state)
+TEST(compressed_states_use_little_memory)
 {
     enum { IDS = 5000, BYTES = 110 };
     struct kap_topics *ts = open_topics(true);
@@ -739,7 +738,7 @@ static void compressed_states_use_little_memory(void **state)
     kap_topics_free(ts);
 }
 
-static void old_ok_states_are_deleted(void **state)
+TEST(old_ok_states_are_deleted)
 {
     int gone = 0;
     const struct kap_topics_options opts = {
@@ -807,7 +806,7 @@ static int64_t change(struct kap_topics *ts, struct kap_event *ev)
 }
 
 /* Measured alternately, with the minimum of many runs, to exclude the load of other processes. */
-static void cost_does_not_depend_on_size(void **state)
+TEST(cost_does_not_depend_on_size)
 {
     const int many = (int)short_or_long(50000, 1000000);
     struct kap_event *ev[2] = { 0 };
@@ -826,28 +825,5 @@ static void cost_does_not_depend_on_size(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ends_of_unsent_problems_are_not_sent),
-        cmocka_unit_test(states_and_levels),
-        cmocka_unit_test(published_events),
-        cmocka_unit_test(invalid_handlers),
-        cmocka_unit_test(matches),
-        cmocka_unit_test(internal_handlers_run_here_and_tick),
-        cmocka_unit_test(delete_keeps_handlers),
-        cmocka_unit_test(anonymous_topics_come_back),
-        cmocka_unit_test(handlers_outlive_their_task),
-        cmocka_unit_test(handlers_of_deleted_tasks_are_removed_after_delivery),
-        cmocka_unit_test(handlers_of_a_task_that_runs_elsewhere),
-        cmocka_unit_test(commands_delete_topics),
-        cmocka_unit_test(states_of_deleted_tasks_are_removed),
-        cmocka_unit_test(handlers_of_the_configuration),
-        cmocka_unit_test(restored_states),
-        cmocka_unit_test(unsent_recoveries_change_the_state),
-        cmocka_unit_test(replays_do_not_replace_newer_states),
-        cmocka_unit_test(compressed_states_are_unchanged),
-        cmocka_unit_test(compressed_states_use_little_memory),
-        cmocka_unit_test(old_ok_states_are_deleted),
-        cmocka_unit_test(cost_does_not_depend_on_size),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

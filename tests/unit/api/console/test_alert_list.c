@@ -341,15 +341,5 @@ TEST(ten_thousand_are_no_trouble)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_worst_and_newest_come_first),
-        cmocka_unit_test(silences_and_people_sort_them),
-        cmocka_unit_test(those_that_belong_together_are_one_row),
-        cmocka_unit_test(an_incident_is_one_row),
-        cmocka_unit_test(a_row_knows_how_many_were_open),
-        cmocka_unit_test(a_row_knows_how_it_was_before_it_began),
-        cmocka_unit_test(a_row_counts_what_its_alerts_are_named_by),
-        cmocka_unit_test(ten_thousand_are_no_trouble),
-    };
-    return cmocka_run_group_tests(tests, start, stop);
+    return run_all_tests(start, stop);
 }

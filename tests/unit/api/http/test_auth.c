@@ -115,7 +115,7 @@ static const char *basic(const char *pair)
 
 #define ERROR(text) "{\n    \"error\": \"" text "\"\n}"
 
-TEST(a_subscription_writes_to_its_database_only)
+TEST_WITH(a_subscription_writes_to_its_database_only, start, stop)
 {
     const char *token = basic("~subscriber:abc");
     CALLS(port, "POST", "/write?db=telegraf&rp=x", token, "m v=1", 200, "later");
@@ -140,7 +140,7 @@ TEST(a_subscription_writes_to_its_database_only)
 }
 
 /* The first request of a user is checked on a worker thread, the second at once: both reach every kind of route. */
-TEST(every_kind_of_route_stands_behind_the_gate)
+TEST_WITH(every_kind_of_route_stands_behind_the_gate, start, stop)
 {
     static const struct {
         const char *method, *path, *body, *want;
@@ -164,7 +164,7 @@ TEST(every_kind_of_route_stands_behind_the_gate)
     CALLS(port, "OPTIONS", "/kapacitor/v1/tasks", NULL, NULL, 200, "");
 }
 
-TEST(a_route_is_for_whom_it_names_and_else_for_admins)
+TEST_WITH(a_route_is_for_whom_it_names_and_else_for_admins, start, stop)
 {
     static const struct {
         const char *method, *path;
@@ -206,7 +206,7 @@ TEST(a_route_is_for_whom_it_names_and_else_for_admins)
 }
 
 /* A proxy with users of its own sends their passwords along: they are no guesses, whose answers would wait for 15 s in all. */
-TEST(a_session_counts_beside_the_credentials_of_a_proxy)
+TEST_WITH(a_session_counts_beside_the_credentials_of_a_proxy, start, stop)
 {
     char token[KAP_SESSION_TOKEN + 1], headers[512];
     struct kap_error err;
@@ -231,7 +231,7 @@ static bool has_all_room(struct kap_bodies *bodies)
     return n == MOST;
 }
 
-TEST(a_wrong_password_keeps_no_body_while_its_answer_waits)
+TEST_WITH(a_wrong_password_keeps_no_body_while_its_answer_waits, start, stop)
 {
     enum { BYTES = 1 << 20, AT_ONCE = 5 };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -262,7 +262,7 @@ static void keep_user(void *ctx, enum kap_log_level level, int64_t time_ns, cons
     }
 }
 
-TEST(the_first_admin_comes_from_no_page_and_no_proxy)
+TEST_WITH(the_first_admin_comes_from_no_page_and_no_proxy, start, stop)
 {
     static const char *const between[] = { "X-Forwarded-For: 10.0.0.1\r\n", "X-Forwarded-Proto: https\r\n",
                                            "Forwarded: for=10.0.0.1\r\n",   "Origin: http://127.0.0.1\r\n",
@@ -274,7 +274,7 @@ TEST(the_first_admin_comes_from_no_page_and_no_proxy)
     CALLS(port, "POST", "/kapacitor/v1/users", NULL, "x", 200, "worker x");
 }
 
-TEST(the_access_log_names_the_user_and_no_password)
+TEST_WITH(the_access_log_names_the_user_and_no_password, start, stop)
 {
     struct kap_buf said = { 0 };
     const int handle = kap_log_subscribe(keep_user, &said);
@@ -298,14 +298,5 @@ TEST(the_access_log_names_the_user_and_no_password)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_subscription_writes_to_its_database_only, start, stop),
-        cmocka_unit_test_setup_teardown(every_kind_of_route_stands_behind_the_gate, start, stop),
-        cmocka_unit_test_setup_teardown(a_route_is_for_whom_it_names_and_else_for_admins, start, stop),
-        cmocka_unit_test_setup_teardown(a_session_counts_beside_the_credentials_of_a_proxy, start, stop),
-        cmocka_unit_test_setup_teardown(a_wrong_password_keeps_no_body_while_its_answer_waits, start, stop),
-        cmocka_unit_test_setup_teardown(the_first_admin_comes_from_no_page_and_no_proxy, start, stop),
-        cmocka_unit_test_setup_teardown(the_access_log_names_the_user_and_no_password, start, stop),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

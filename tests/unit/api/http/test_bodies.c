@@ -50,9 +50,5 @@ TEST(all_together_have_a_limit)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ordinary_writes_find_room_beside_large_ones),
-        cmocka_unit_test(all_together_have_a_limit),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

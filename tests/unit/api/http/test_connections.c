@@ -114,12 +114,5 @@ TEST(connections_with_nothing_wrong_stay)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(half_a_request_whose_sender_hung_up_is_cut),
-        cmocka_unit_test(what_was_not_read_yet_is_waited_for),
-        cmocka_unit_test(a_whole_request_of_a_sender_that_half_closed_is_left_alone),
-        cmocka_unit_test(headers_and_bodies_that_do_not_get_on_are_cut),
-        cmocka_unit_test(connections_with_nothing_wrong_stay),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -115,10 +115,5 @@ TEST(who_guesses_again_at_once_does_not_keep_the_right_user_out)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_pause_grows_up_to_a_limit),
-        cmocka_unit_test(the_right_password_gets_in_beside_many_wrong_ones),
-        cmocka_unit_test(who_guesses_again_at_once_does_not_keep_the_right_user_out),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -438,21 +438,5 @@ TEST(a_port_in_use_is_named)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(finds_the_route_that_fits_best),
-        cmocka_unit_test(errors_look_as_in_the_reference),
-        cmocka_unit_test(every_answer_has_the_common_headers),
-        cmocka_unit_test(bodies_have_a_limit),
-        cmocka_unit_test(bodies_may_be_packed),
-        cmocka_unit_test(a_packed_body_that_grows_past_the_limit_is_refused),
-        cmocka_unit_test(a_body_may_be_taken_in_pieces),
-        cmocka_unit_test(answers_are_packed_for_those_who_take_it),
-        cmocka_unit_test(other_threads_may_answer),
-        cmocka_unit_test(a_connection_serves_many_requests_also_pipelined),
-        cmocka_unit_test(a_slow_call_holds_up_nobody),
-        cmocka_unit_test(a_full_batch_of_requests_is_answered_at_once),
-        cmocka_unit_test(a_client_that_goes_away_harms_nothing),
-        cmocka_unit_test(a_port_in_use_is_named),
-    };
-    return cmocka_run_group_tests(tests, start, stop);
+    return run_all_tests(start, stop);
 }

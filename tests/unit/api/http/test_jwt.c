@@ -115,11 +115,5 @@ TEST(no_secret_lets_nobody_in)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(good_tokens_give_their_user),
-        cmocka_unit_test(a_token_of_rfc_7515_is_read),
-        cmocka_unit_test(others_are_refused_in_the_words_of_the_reference),
-        cmocka_unit_test(no_secret_lets_nobody_in),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -48,7 +48,7 @@ static void check(const struct call *calls, size_t n)
 #define HERE "10.0.0.1:9092"
 #define PROXIED(page) .origin = (page), .forwarded_for = "10.0.0.7"
 
-TEST(changes_come_from_pages_of_this_server_and_listed_ones)
+TEST_WITH(changes_come_from_pages_of_this_server_and_listed_ones, start, stop)
 {
     static const struct call calls[] = {
         { true, { "POST", "any.example:9092" } }, /* no browser */
@@ -93,7 +93,7 @@ TEST(changes_come_from_pages_of_this_server_and_listed_ones)
     check(calls, KAP_COUNT(calls));
 }
 
-TEST(browsers_name_this_server)
+TEST_WITH(browsers_name_this_server, start, stop)
 {
     static const char en[] = "en-US,en;q=0.9";
     static const struct call calls[] = {
@@ -129,7 +129,7 @@ TEST(browsers_name_this_server)
     check(calls, KAP_COUNT(calls));
 }
 
-TEST(answers_are_for_pages_that_are_known)
+TEST_WITH(answers_are_for_pages_that_are_known, start, stop)
 {
     assert_true(kap_origins_may_read(origins, "http://b.cluster.example:9092"));
     assert_true(kap_origins_may_read(origins, "https://kap.example.org"));
@@ -168,11 +168,5 @@ TEST(a_star_lets_every_page_in)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(changes_come_from_pages_of_this_server_and_listed_ones, start, stop),
-        cmocka_unit_test_setup_teardown(browsers_name_this_server, start, stop),
-        cmocka_unit_test_setup_teardown(answers_are_for_pages_that_are_known, start, stop),
-        cmocka_unit_test(a_star_lets_every_page_in),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -680,24 +680,5 @@ TEST(metrics_stay_readable_whatever_points_are_called)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ping_and_paths),
-        cmocka_unit_test(log_level),
-        cmocka_unit_test(written_points_reach_a_task_and_its_output),
-        cmocka_unit_test(what_could_not_start_starts_when_it_is_enabled_again),
-        cmocka_unit_test(a_bad_write_is_a_line_of_text),
-        cmocka_unit_test(a_bad_line_costs_itself),
-        cmocka_unit_test(a_task_at_which_all_points_fail_is_an_alert),
-        cmocka_unit_test(writers_wait_for_room_and_lose_nothing),
-        cmocka_unit_test(a_write_that_waits_counts_once_or_is_refused),
-        cmocka_unit_test(a_write_without_a_policy_reaches_autogen),
-        cmocka_unit_test(tasks_and_their_parameters),
-        cmocka_unit_test(topics_and_handlers),
-        cmocka_unit_test(the_log_is_followed),
-        cmocka_unit_test(the_cluster_is_shown_and_changed),
-        cmocka_unit_test(the_figures_have_the_members_that_telegraf_reads),
-        cmocka_unit_test(times_in_the_figures_are_texts),
-        cmocka_unit_test(metrics_stay_readable_whatever_points_are_called),
-    };
-    return cmocka_run_group_tests(tests, start, stop);
+    return run_all_tests(start, stop);
 }

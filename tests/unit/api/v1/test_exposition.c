@@ -68,9 +68,5 @@ TEST(test_one_sample_for_each_set_of_labels)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_length_is_known_before),
-        cmocka_unit_test(test_one_sample_for_each_set_of_labels),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -266,10 +266,5 @@ static int stop(void **cmocka_state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_route_is_described_with_its_parameters),
-        cmocka_unit_test(every_description_has_its_route),
-        cmocka_unit_test(the_page_is_complete_in_itself),
-    };
-    return cmocka_run_group_tests(tests, start, stop);
+    return run_all_tests(start, stop);
 }

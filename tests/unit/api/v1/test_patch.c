@@ -81,9 +81,5 @@ TEST(a_patch_that_fails_changes_nothing_and_says_why)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(operations_do_what_the_standard_says),
-        cmocka_unit_test(a_patch_that_fails_changes_nothing_and_says_why),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

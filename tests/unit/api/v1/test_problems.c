@@ -94,7 +94,7 @@ static void says(const char *want)
     json_decref(problems);
 }
 
-TEST(a_measurement_that_is_not_written_any_more)
+TEST_WITH(a_measurement_that_is_not_written_any_more, start, stop)
 {
     define("c", "stream|from().measurement('cpu')");
     define("m", "stream|from().measurement('mem')");
@@ -106,7 +106,7 @@ TEST(a_measurement_that_is_not_written_any_more)
     says("");
 }
 
-TEST(a_writer_that_stopped)
+TEST_WITH(a_writer_that_stopped, start, stop)
 {
     define("c", "stream|from().measurement('cpu')");
     feed((const char *const[]){ "cpu", NULL }, 1, 30);
@@ -114,7 +114,7 @@ TEST(a_writer_that_stopped)
     says("data stopped coming here 21s ago for 1 task (c): are their measurements still written?");
 }
 
-TEST(the_rhythm_is_the_senders)
+TEST_WITH(the_rhythm_is_the_senders, start, stop)
 {
     define("c", "stream|from().measurement('cpu')");
     feed((const char *const[]){ "cpu", NULL }, 60, 1200);
@@ -128,14 +128,14 @@ TEST(the_rhythm_is_the_senders)
     says("data stopped coming here 2m10s ago for 1 task (c): are their measurements still written?");
 }
 
-TEST(data_that_never_came)
+TEST_WITH(data_that_never_came, start, stop)
 {
     define("c", "stream|from().measurement('cpu')");
     feed((const char *const[]){ "other", NULL }, 1, 76);
     says("1 task got no data here yet (c): are their measurements written?");
 }
 
-TEST(a_node_that_always_fails)
+TEST_WITH(a_node_that_always_fails, start, stop)
 {
     define("c", "stream|from().measurement('cpu')|eval(lambda: \"nope\" + 1.0).as('x')");
     write_point("cpu");
@@ -145,12 +145,5 @@ TEST(a_node_that_always_fails)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_measurement_that_is_not_written_any_more, start, stop),
-        cmocka_unit_test_setup_teardown(a_writer_that_stopped, start, stop),
-        cmocka_unit_test_setup_teardown(the_rhythm_is_the_senders, start, stop),
-        cmocka_unit_test_setup_teardown(data_that_never_came, start, stop),
-        cmocka_unit_test_setup_teardown(a_node_that_always_fails, start, stop),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -237,15 +237,5 @@ TEST(test_values)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_tags),
-        cmocka_unit_test(test_group_ids),
-        cmocka_unit_test(test_groups_are_shared),
-        cmocka_unit_test(test_point_copy),
-        cmocka_unit_test(test_row_of_a_point),
-        cmocka_unit_test(test_row_of_many_fields),
-        cmocka_unit_test(test_row_of_a_batch),
-        cmocka_unit_test(test_values),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -99,7 +99,7 @@ static void same(const char *body, const char *precision, const char *want)
     }
 }
 
-static void test_forms(void **state)
+TEST_WITH(test_forms, set_up, tear_down)
 {
     same("", "s", "");
     same("# comment\n\n", "s", "");
@@ -130,7 +130,7 @@ static void test_forms(void **state)
 }
 
 /* Of equal keys the last counts, in a line of any width. */
-static void test_many_fields(void **state)
+TEST_WITH(test_many_fields, set_up, tear_down)
 {
     for (int n = 60; n < 3000; n += n / 3) {
         KAP_AUTO_BUF struct kap_buf line = { 0 };
@@ -150,7 +150,7 @@ static void test_many_fields(void **state)
 }
 
 /* What has no form in a line takes nothing along: the line stays one line, its other tags stay. */
-static void test_names_that_have_no_form(void **state)
+TEST_WITH(test_names_that_have_no_form, set_up, tear_down)
 {
     const struct kap_tag tags[] = { { kap_sym_c("a\n"), KAP_STR("x\ny z") },
                                     { kap_sym_c("b"), KAP_STR("C:\\dir\\") },
@@ -166,7 +166,7 @@ static void test_names_that_have_no_form(void **state)
     kap_tags_unref(set);
 }
 
-static void test_errors(void **state)
+TEST_WITH(test_errors, set_up, tear_down)
 {
     static const struct {
         const char *line, *reason;
@@ -220,7 +220,7 @@ static void test_errors(void **state)
     }
 }
 
-static void test_long(void **state)
+TEST_WITH(test_long, set_up, tear_down)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_adds(&b, "m,t=");
@@ -258,7 +258,7 @@ static void assert_unwanted(struct kap_str body)
 
 /* Lines of numbers of all lengths, which end anywhere in the 64 characters that are checked at once. Most have one changed
  * character. Some follow a negative number, after which the values are checked one by one. */
-static void test_unwanted_numbers(void **state)
+TEST_WITH(test_unwanted_numbers, set_up, tear_down)
 {
     static const char others[] = "..ii-+e, =u/:\"\\\t";
     struct kap_random r;
@@ -281,7 +281,7 @@ static void test_unwanted_numbers(void **state)
 }
 
 /* The shortest texts of the characters that give fields their form, also across the end of the 64 that are checked at once. */
-static void test_unwanted_forms(void **state)
+TEST_WITH(test_unwanted_forms, set_up, tear_down)
 {
     static const char alphabet[] = "1=,.i\\";
     enum { LETTERS = sizeof alphabet - 1 };
@@ -298,7 +298,7 @@ static void test_unwanted_forms(void **state)
 }
 
 /* Random bytes of the characters that matter, and random changes to good lines: both parsers agree on all. */
-static void test_both_parsers_agree(void **state)
+TEST_WITH(test_both_parsers_agree, set_up, tear_down)
 {
     static const char alphabet[] = "mab,,== \\\"\n\t#0123459.-eEiutfTrueNn\x80";
     static const char *const seeds[] = {
@@ -346,7 +346,7 @@ static void test_both_parsers_agree(void **state)
 }
 
 /* A body of many pieces, with texts in it that go over several of them, line by line. */
-static void test_pieces(void **state)
+TEST_WITH(test_pieces, set_up, tear_down)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     for (int i = 0; i < 3000; i++) {
@@ -382,7 +382,7 @@ static struct kap_value random_value(struct kap_random *r, struct kap_arena *a)
 }
 
 /* Points written as lines and read again are the same points. */
-static void test_write_and_read(void **state)
+TEST_WITH(test_write_and_read, set_up, tear_down)
 {
     struct kap_random r;
     kap_random_seed(&r, 7);
@@ -429,7 +429,7 @@ static void test_write_and_read(void **state)
 }
 
 /* Many more series than the cache holds: all points come out right, and memory stays bounded. */
-static void test_many_series(void **state)
+TEST_WITH(test_many_series, set_up, tear_down)
 {
     struct kap_line_batch b = { 0 };
     const struct kap_line_options opts = { .unit_ns = 1 };
@@ -451,7 +451,7 @@ static void test_many_series(void **state)
 }
 
 /* The parser expects the series that followed the previous one last time. One other character must show that it is wrong. */
-static void test_similar_series(void **state)
+TEST_WITH(test_similar_series, set_up, tear_down)
 {
     struct kap_line_batch b = { 0 };
     const struct kap_line_options opts = { .unit_ns = 1 };
@@ -473,7 +473,7 @@ static void test_similar_series(void **state)
 
 /* A series that was not used since the last check is removed, used ones stay, and batches that hold a removed
  * series may continue to use it. */
-static void test_unused_series_leave(void **state)
+TEST_WITH(test_unused_series_leave, set_up, tear_down)
 {
     struct kap_line_batch held = { 0 }, b = { 0 };
     const struct kap_line_options opts = { .unit_ns = 1 };
@@ -501,7 +501,7 @@ static void note_bad_line(void *ctx, size_t number, struct kap_str line, const c
 }
 
 /* Good lines are taken, bad ones are named by their number among lines that are no comments. */
-static void test_bad_lines_are_left_out(void **state)
+TEST_WITH(test_bad_lines_are_left_out, set_up, tear_down)
 {
     const struct kap_str body = KAP_STR("# x\nm v=1 1\n\nm v=1,w= 2\r\nm s=\"a\nb\" 3\nm v=x 4\nm v=5 5");
     KAP_AUTO_BUF struct kap_buf named = { 0 };
@@ -525,7 +525,7 @@ static void test_bad_lines_are_left_out(void **state)
 }
 
 /* The message names as many as it has room for, each whole, and counts the others. */
-static void test_many_bad_lines(void **state)
+TEST_WITH(test_many_bad_lines, set_up, tear_down)
 {
     const struct kap_line_options opts = { .unit_ns = 1 };
     struct kap_line_batch b = { 0 };
@@ -550,7 +550,7 @@ static void test_many_bad_lines(void **state)
 }
 
 /* Values that are too large count as the largest integer, and that is noted. */
-static void test_unsigned(void **state)
+TEST_WITH(test_unsigned, set_up, tear_down)
 {
     const struct kap_line_options opts = { .unit_ns = 1 };
     struct kap_line_batch b = { 0 };
@@ -568,7 +568,7 @@ static void test_unsigned(void **state)
 }
 
 /* Words for units, and times that each have their own. */
-static void test_precisions(void **state)
+TEST_WITH(test_precisions, set_up, tear_down)
 {
     static const struct {
         const char *texts[6], *name;
@@ -593,24 +593,5 @@ static void test_precisions(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_forms, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_many_fields, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_names_that_have_no_form, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_errors, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_bad_lines_are_left_out, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_many_bad_lines, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_unsigned, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_precisions, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_long, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_both_parsers_agree, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_unwanted_numbers, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_unwanted_forms, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_pieces, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_write_and_read, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_many_series, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_similar_series, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_unused_series_leave, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -186,13 +186,5 @@ TEST(a_name_beyond_the_limit_costs_its_point_alone)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(another_member_gets_the_same_points),
-        cmocka_unit_test(a_copy_of_several_bodies_has_the_selected_points_in_their_order),
-        cmocka_unit_test(the_format_is_fixed),
-        cmocka_unit_test(nothing_of_a_damaged_body_counts),
-        cmocka_unit_test(a_damaged_number_is_found_among_usual_points),
-        cmocka_unit_test(a_name_beyond_the_limit_costs_its_point_alone),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

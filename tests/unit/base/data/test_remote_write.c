@@ -220,12 +220,5 @@ TEST(version_2_cannot_say_more_than_the_limit)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(labels_are_tags),
-        cmocka_unit_test(both_ways_agree),
-        cmocka_unit_test(version_2_has_a_table_of_texts),
-        cmocka_unit_test(version_2_is_refused_where_labels_lead_nowhere),
-        cmocka_unit_test(version_2_cannot_say_more_than_the_limit),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

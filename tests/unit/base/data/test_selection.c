@@ -55,10 +55,5 @@ TEST(lines_are_selected_whole)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_has_what_was_added),
-        cmocka_unit_test(a_task_without_a_measurement_reads_its_whole_database),
-        cmocka_unit_test(lines_are_selected_whole),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -61,11 +61,5 @@ TEST(members_that_are_behind_leave_5000_events_a_second)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_fast_endpoint_limits_nothing),
-        cmocka_unit_test(an_endpoint_that_is_down_leaves_20000_events_a_second),
-        cmocka_unit_test(a_backlog_shrinks_while_many_events_are_delivered),
-        cmocka_unit_test(members_that_are_behind_leave_5000_events_a_second),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

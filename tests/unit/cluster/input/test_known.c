@@ -452,26 +452,7 @@ int main(void)
     source = (struct kap_source){ kap_sym_c("db"), kap_sym_c("rp"), 0 };
     cache = kap_series_cache_new(100000, NULL);
     parser = kap_line_parser_new();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_point_counts_once),
-        cmocka_unit_test(any_difference_makes_another_point),
-        cmocka_unit_test(equal_lines_in_one_batch_all_stay),
-        cmocka_unit_test(the_order_of_fields_and_tags_does_not_matter),
-        cmocka_unit_test(late_points_count_once),
-        cmocka_unit_test(removing_records_nothing),
-        cmocka_unit_test(the_number_of_hashes_has_a_limit),
-        cmocka_unit_test(the_age_of_hashes_has_a_limit),
-        cmocka_unit_test(old_points_of_a_steady_stream_stay_known),
-        cmocka_unit_test(old_points_in_a_gap_are_new),
-        cmocka_unit_test(a_point_that_is_dated_far_ahead_hides_no_others),
-        cmocka_unit_test(the_first_step_of_a_stream_may_be_a_gap),
-        cmocka_unit_test(old_data_of_a_new_stream_may_come_in_any_order),
-        cmocka_unit_test(within_its_limits_it_is_a_set),
-        cmocka_unit_test(recent_points_are_told_apart_while_old_ones_are_forgotten),
-        cmocka_unit_test(a_copy_behaves_like_the_original),
-        cmocka_unit_test(damaged_copies_are_refused),
-    };
-    const int failed = RUN_TESTS(tests);
+    const int failed = run_all_tests(NULL, NULL);
     kap_line_batch_done(&batch);
     kap_line_parser_free(parser);
     kap_series_cache_free(cache);

@@ -69,13 +69,5 @@ TEST(a_copy_of_a_checkpoint_fits_an_input_log_only_after_its_merge)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_replica_of_the_same_run_gives_its_state),
-        cmocka_unit_test(a_member_that_lacks_a_change_waits_for_the_state_also_during_the_reload),
-        cmocka_unit_test(nobody_waits_for_a_member_without_the_task),
-        cmocka_unit_test(a_member_waits_for_a_standby_that_has_not_noticed_the_failure_yet),
-        cmocka_unit_test(two_members_that_seek_never_both_give_way),
-        cmocka_unit_test(a_copy_of_a_checkpoint_fits_an_input_log_only_after_its_merge),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -50,7 +50,7 @@ static bool is_valid(int64_t now_s)
     return kap_answer_check(users, kap_str(token), now_s, &got);
 }
 
-TEST(links_last_a_week_and_survive_a_restart)
+TEST_WITH(links_last_a_week_and_survive_a_restart, start, stop)
 {
     assert_false(kap_answer_sign(users, &answer, 100, token)); /* with a new key */
     assert_true(is_valid(100));
@@ -65,7 +65,7 @@ TEST(links_last_a_week_and_survive_a_restart)
     assert_false(is_valid(100));
 }
 
-TEST(keys_are_replaced)
+TEST_WITH(keys_are_replaced, start, stop)
 {
     (void)kap_answer_sign(users, &answer, 100, token);
     const uint16_t first = answer.key;
@@ -81,7 +81,7 @@ TEST(keys_are_replaced)
     assert_false(is_valid(100 + 31 * DAY_S)); /* it was removed */
 }
 
-TEST(all_links_can_be_ended)
+TEST_WITH(all_links_can_be_ended, start, stop)
 {
     (void)kap_answer_sign(users, &answer, 100, token);
     OK(kap_answer_keys_store(users, 100, &err), &err);
@@ -97,7 +97,7 @@ static struct kap_answer_state state(void)
 }
 
 /* Also by users of the console, and when the alert is released again. */
-TEST(each_answer_changes_the_state)
+TEST_WITH(each_answer_changes_the_state, start, stop)
 {
     const uint64_t alert = kap_answer_alert(KAP_STR("disk"), KAP_STR("db"));
     struct kap_event *ev = sample_event("disk", "db", KAP_LEVEL_CRITICAL);
@@ -123,7 +123,7 @@ TEST(each_answer_changes_the_state)
 }
 
 /* Neither keys nor counts are users, tokens of subscriptions, or kept for ever. */
-TEST(entries_are_no_users)
+TEST_WITH(entries_are_no_users, start, stop)
 {
     struct kap_user *list;
     struct kap_str *tokens;
@@ -145,12 +145,5 @@ TEST(entries_are_no_users)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(links_last_a_week_and_survive_a_restart, start, stop),
-        cmocka_unit_test_setup_teardown(keys_are_replaced, start, stop),
-        cmocka_unit_test_setup_teardown(all_links_can_be_ended, start, stop),
-        cmocka_unit_test_setup_teardown(each_answer_changes_the_state, start, stop),
-        cmocka_unit_test_setup_teardown(entries_are_no_users, start, stop),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -61,7 +61,7 @@ static void arrives(const char *id, const char *text)
     kap_definitions_changed(definitions, KAP_DEFINITION_SILENCE, kap_str(id), &json, KAP_CHANGED_ELSEWHERE);
 }
 
-TEST(stored_definitions_and_all_changes_take_one_path)
+TEST_WITH(stored_definitions_and_all_changes_take_one_path, set_up, tear_down)
 {
     put("c", "3");
     put("b", "damaged");
@@ -79,7 +79,7 @@ TEST(stored_definitions_and_all_changes_take_one_path)
     assert_string_equal(calls.p, "a=1 c=3 a=2 -c far=4 ");
 }
 
-TEST(an_unusable_definition_can_end_the_one_before_it)
+TEST_WITH(an_unusable_definition_can_end_the_one_before_it, set_up, tear_down)
 {
     struct kap_definition_type strict = type;
     strict.removes_unusable = true;
@@ -95,7 +95,7 @@ static enum kap_status no_put(void *ctx, enum kap_definition_kind kind, struct k
     return kap_fail(why, KAP_EIO, "No space left on device");
 }
 
-TEST(a_refused_change_has_no_effect)
+TEST_WITH(a_refused_change_has_no_effect, set_up, tear_down)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     OK(kap_definitions_register(definitions, KAP_DEFINITION_SILENCE, &type, NULL, &err), &err);
@@ -135,7 +135,7 @@ static void *write_many(void *arg)
     return NULL;
 }
 
-TEST(each_of_concurrent_changes_is_reported_with_what_it_replaced)
+TEST_WITH(each_of_concurrent_changes_is_reported_with_what_it_replaced, set_up, tear_down)
 {
     struct chain chain = { 0 };
     pthread_t threads[WRITERS];
@@ -152,12 +152,5 @@ TEST(each_of_concurrent_changes_is_reported_with_what_it_replaced)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(stored_definitions_and_all_changes_take_one_path, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_unusable_definition_can_end_the_one_before_it, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_refused_change_has_no_effect, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(each_of_concurrent_changes_is_reported_with_what_it_replaced, set_up,
-                                        tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -80,7 +80,7 @@ static void check_shown(struct server *s, const char *section, size_t i, const c
         fail_msg("%s is not in %s", want, options.p);
 }
 
-TEST(sets_and_deletes)
+TEST_WITH(sets_and_deletes, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_error err;
@@ -97,7 +97,7 @@ TEST(sets_and_deletes)
                      KAP_ENOTFOUND);
 }
 
-TEST(a_table_is_replaced_not_added_to)
+TEST_WITH(a_table_is_replaced_not_added_to, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_error err;
@@ -107,7 +107,7 @@ TEST(a_table_is_replaced_not_added_to)
     check_shown(s, "httppost", 0, "\"headers\":{\"X\":\"1\"}");
 }
 
-TEST(adds_and_removes_elements_and_keeps_them_over_a_restart)
+TEST_WITH(adds_and_removes_elements_and_keeps_them_over_a_restart, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_error err;
@@ -123,7 +123,7 @@ TEST(adds_and_removes_elements_and_keeps_them_over_a_restart)
     assert_false(kap_config_element_name(kap_overrides_config(s->overrides), "httppost", 1, &name, &element));
 }
 
-TEST(bad_updates_change_nothing)
+TEST_WITH(bad_updates_change_nothing, setup, teardown)
 {
     static const struct {
         const char *section, *element, *action, *want;
@@ -163,7 +163,7 @@ TEST(bad_updates_change_nothing)
 }
 
 /* What another member or a later version stored must not take the other overrides with it. */
-TEST(a_bad_stored_override_is_left_out)
+TEST_WITH(a_bad_stored_override_is_left_out, setup, teardown)
 {
     struct server *s = *cmocka_state;
     struct kap_definitions *d = s->definitions;
@@ -176,16 +176,7 @@ TEST(a_bad_stored_override_is_left_out)
     check_shown(s, "talk", 0, "\"author_name\":\"x\"");
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        T(sets_and_deletes),
-        T(a_table_is_replaced_not_added_to),
-        T(bad_updates_change_nothing),
-        T(adds_and_removes_elements_and_keeps_them_over_a_restart),
-        T(a_bad_stored_override_is_left_out),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

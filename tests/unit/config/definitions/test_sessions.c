@@ -33,7 +33,7 @@ static bool lasts(const char *of, int64_t now_s)
     return kap_session_find(users, kap_str(of), now_s, arena, &name) && kap_str_is(name, "bob");
 }
 
-TEST(a_session_lasts_until_it_is_ended_or_its_time_is_over)
+TEST_WITH(a_session_lasts_until_it_is_ended_or_its_time_is_over, start, stop)
 {
     char one[KAP_SESSION_TOKEN + 1], two[KAP_SESSION_TOKEN + 1];
     OK(kap_session_begin(users, KAP_STR("bob"), 100, 200, one, &err), &err);
@@ -51,7 +51,7 @@ TEST(a_session_lasts_until_it_is_ended_or_its_time_is_over)
     assert_int_equal(kap_session_begin(users, KAP_STR("eve"), 100, 200, one, &err), KAP_ENOTFOUND);
 }
 
-TEST(another_password_ends_sessions)
+TEST_WITH(another_password_ends_sessions, start, stop)
 {
     OK(kap_session_begin(users, KAP_STR("bob"), 100, 200, token, &err), &err);
     const unsigned none = KAP_PERMIT_NONE;
@@ -78,7 +78,7 @@ static bool count(void *ctx, struct kap_str id, struct kap_str json)
     return true;
 }
 
-TEST(sessions_begin_and_end_while_the_disk_is_full)
+TEST_WITH(sessions_begin_and_end_while_the_disk_is_full, start, stop)
 {
     char before[KAP_SESSION_TOKEN + 1], another[KAP_SESSION_TOKEN + 1];
     struct kap_definition_store *store = kap_definitions_store(definitions);
@@ -109,7 +109,7 @@ static bool look(void *ctx, struct kap_str id, struct kap_str json)
     return true;
 }
 
-TEST(what_is_stored_opens_nothing_and_is_no_user)
+TEST_WITH(what_is_stored_opens_nothing_and_is_no_user, start, stop)
 {
     struct kap_user *list;
     struct kap_str *tokens;
@@ -128,11 +128,5 @@ TEST(what_is_stored_opens_nothing_and_is_no_user)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_session_lasts_until_it_is_ended_or_its_time_is_over, start, stop),
-        cmocka_unit_test_setup_teardown(another_password_ends_sessions, start, stop),
-        cmocka_unit_test_setup_teardown(sessions_begin_and_end_while_the_disk_is_full, start, stop),
-        cmocka_unit_test_setup_teardown(what_is_stored_opens_nothing_and_is_no_user, start, stop),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -120,10 +120,5 @@ TEST(ended_ones_make_room)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning),
-        cmocka_unit_test(one_that_outlasts_the_clock_can_be_stored),
-        cmocka_unit_test(ended_ones_make_room),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

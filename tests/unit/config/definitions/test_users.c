@@ -40,7 +40,7 @@ static void reopen(void)
     OK(kap_users_new(definitions, COST, &users, &err), &err);
 }
 
-TEST(a_password_is_checked_once_and_then_remembered)
+TEST_WITH(a_password_is_checked_once_and_then_remembered, start, stop)
 {
     create("bob", "secret", false, KAP_PERMIT_API);
     assert_false(kap_users_remember(users, KAP_STR("bob"), KAP_STR("secret")));
@@ -56,7 +56,7 @@ TEST(a_password_is_checked_once_and_then_remembered)
     assert_true(kap_users_check(users, KAP_STR("bob"), KAP_STR("secret")));
 }
 
-TEST(what_is_stored_is_no_password)
+TEST_WITH(what_is_stored_is_no_password, start, stop)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     create("bob", "open sesame", false, KAP_PERMIT_ALL);
@@ -65,7 +65,7 @@ TEST(what_is_stored_is_no_password)
     assert_non_null(strstr(json.p, "$2b$04$"));
 }
 
-TEST(users_of_before_may_run_programs_with_api_and_new_ones_may_not)
+TEST_WITH(users_of_before_may_run_programs_with_api_and_new_ones_may_not, start, stop)
 {
     struct kap_user u;
     OK(kap_definitions_put(definitions, KAP_DEFINITION_USER, KAP_STR("old"),
@@ -87,7 +87,7 @@ TEST(users_of_before_may_run_programs_with_api_and_new_ones_may_not)
     }
 }
 
-TEST(users_of_0_2_0_may_read_files_and_still_run_no_programs)
+TEST_WITH(users_of_0_2_0_may_read_files_and_still_run_no_programs, start, stop)
 {
     static const unsigned before[] = { KAP_PERMIT_API, KAP_PERMIT_CONFIG, KAP_PERMIT_ALL, KAP_PERMIT_READ,
                                        KAP_PERMIT_WRITE };
@@ -110,7 +110,7 @@ TEST(users_of_0_2_0_may_read_files_and_still_run_no_programs)
     }
 }
 
-TEST(changes_take_effect_at_once)
+TEST_WITH(changes_take_effect_at_once, start, stop)
 {
     struct kap_user u;
     create("bob", "old", false, KAP_PERMIT_WRITE);
@@ -135,7 +135,7 @@ TEST(changes_take_effect_at_once)
     FAILS(kap_users_update(users, KAP_STR("bob"), &promote, &err), &err, "updating user: no user exists");
 }
 
-TEST(a_name_is_given_once_and_has_no_colon)
+TEST_WITH(a_name_is_given_once_and_has_no_colon, start, stop)
 {
     const struct kap_user bob = { .name = KAP_STR("bob") };
     create("bob", "x", false, KAP_PERMIT_NONE);
@@ -146,7 +146,7 @@ TEST(a_name_is_given_once_and_has_no_colon)
     assert_false(kap_user_name_valid(KAP_STR("a b")));
 }
 
-TEST(lists_are_sorted_and_cut)
+TEST_WITH(lists_are_sorted_and_cut, start, stop)
 {
     struct kap_user *list;
     size_t n;
@@ -163,7 +163,7 @@ TEST(lists_are_sorted_and_cut)
     FAILS(kap_users_list(users, KAP_STR("["), 0, -1, arena, &list, &n, &err), &err, "syntax error in pattern");
 }
 
-TEST(tokens_belong_to_a_database_and_are_no_users)
+TEST_WITH(tokens_belong_to_a_database_and_are_no_users, start, stop)
 {
     struct kap_str db, *tokens;
     struct kap_user u;
@@ -183,7 +183,7 @@ TEST(tokens_belong_to_a_database_and_are_no_users)
     assert_int_not_equal(kap_users_grant(users, KAP_STR("a b"), KAP_STR("x"), &err), KAP_OK);
 }
 
-TEST(damaged_entries_are_left_out)
+TEST_WITH(damaged_entries_are_left_out, start, stop)
 {
     struct kap_user u;
     const struct kap_definition_store *store = kap_definitions_store(definitions);
@@ -196,16 +196,5 @@ TEST(damaged_entries_are_left_out)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_password_is_checked_once_and_then_remembered, start, stop),
-        cmocka_unit_test_setup_teardown(what_is_stored_is_no_password, start, stop),
-        cmocka_unit_test_setup_teardown(users_of_before_may_run_programs_with_api_and_new_ones_may_not, start, stop),
-        cmocka_unit_test_setup_teardown(users_of_0_2_0_may_read_files_and_still_run_no_programs, start, stop),
-        cmocka_unit_test_setup_teardown(changes_take_effect_at_once, start, stop),
-        cmocka_unit_test_setup_teardown(a_name_is_given_once_and_has_no_colon, start, stop),
-        cmocka_unit_test_setup_teardown(lists_are_sorted_and_cut, start, stop),
-        cmocka_unit_test_setup_teardown(tokens_belong_to_a_database_and_are_no_users, start, stop),
-        cmocka_unit_test_setup_teardown(damaged_entries_are_left_out, start, stop),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

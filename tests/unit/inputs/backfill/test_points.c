@@ -161,11 +161,5 @@ TEST(damage_ends_the_reading)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(points_of_all_series_come_in_the_order_of_time),
-        cmocka_unit_test(what_was_packed_comes_back_bit_by_bit),
-        cmocka_unit_test(usual_values_take_few_bytes),
-        cmocka_unit_test(damage_ends_the_reading),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

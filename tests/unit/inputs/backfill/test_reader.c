@@ -332,7 +332,7 @@ static void write_log(const char *lines)
     kap_own_series_done(&series);
 }
 
-TEST(influxdb_adds_the_points_that_the_log_lacks)
+TEST_WITH(influxdb_adds_the_points_that_the_log_lacks, make_test_dir, drop_test_dir)
 {
     const struct server_answer answers[] = { SCHEMA,
                                              ANSWER(ROW("01", "1,1") "," ROW("02", "2,2") "," ROW("03", "3,3")) };
@@ -346,7 +346,7 @@ TEST(influxdb_adds_the_points_that_the_log_lacks)
     end(&r);
 }
 
-TEST(the_log_alone_is_read_across_years_and_up_to_a_time_of_arrival)
+TEST_WITH(the_log_alone_is_read_across_years_and_up_to_a_time_of_arrival, make_test_dir, drop_test_dir)
 {
     struct reading r;
     int64_t interval_ns;
@@ -366,21 +366,5 @@ TEST(the_log_alone_is_read_across_years_and_up_to_a_time_of_arrival)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(influxdb_adds_the_points_that_the_log_lacks, make_test_dir, drop_test_dir),
-        cmocka_unit_test_setup_teardown(the_log_alone_is_read_across_years_and_up_to_a_time_of_arrival, make_test_dir,
-                                        drop_test_dir),
-        cmocka_unit_test(an_hour_is_asked_for_then_more_at_a_time),
-        cmocka_unit_test(json_is_asked_for_where_messagepack_cannot_be_read),
-        cmocka_unit_test(errors_name_the_server_and_the_range),
-        cmocka_unit_test(silence_has_a_limit),
-        cmocka_unit_test(hours_with_points_are_cached_for_their_server),
-        cmocka_unit_test(empty_ranges_are_skipped),
-        cmocka_unit_test(where_influxdb_refuses_so_much_less_is_asked_for),
-        cmocka_unit_test(a_range_with_too_many_points_gets_a_later_beginning),
-        cmocka_unit_test(points_without_the_needed_fields_are_read_too),
-        cmocka_unit_test(conditions_on_tags_are_part_of_the_query),
-        cmocka_unit_test(other_conditions_leave_out_no_series),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

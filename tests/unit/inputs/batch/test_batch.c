@@ -392,20 +392,5 @@ TEST(a_task_that_stops_cuts_off_its_query)
 int main(void)
 {
     kap_log_set_level(KAP_LOG_OFF);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(late_ticks_are_asked_for_one_after_the_other),
-        cmocka_unit_test(the_clock_of_a_cluster_goes_back_and_each_tick_is_asked_for_once),
-        cmocka_unit_test(a_state_that_is_taken_before_the_first_answer_says_where_queries_begin),
-        cmocka_unit_test(a_restart_with_a_slower_clock_repeats_no_query),
-        cmocka_unit_test(no_query_begins_after_a_halt),
-        cmocka_unit_test(no_state_is_taken_in_the_middle_of_an_answer),
-        cmocka_unit_test(ticks_that_are_too_late_are_left_out_and_it_is_said),
-        cmocka_unit_test(an_answer_says_how_far_time_has_come),
-        cmocka_unit_test(a_duration_among_the_dimensions_is_the_length_of_the_buckets),
-        cmocka_unit_test(a_failed_query_is_counted_and_the_next_tick_asks_again),
-        cmocka_unit_test(a_query_that_finds_nobody_is_asked_again),
-        cmocka_unit_test(flux_is_asked_on_the_same_schedule),
-        cmocka_unit_test(a_task_that_stops_cuts_off_its_query),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

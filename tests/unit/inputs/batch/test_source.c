@@ -108,11 +108,5 @@ TEST(queries_stay_within_the_databases_of_the_task)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ticks_are_the_same_on_every_member),
-        cmocka_unit_test(align_moves_the_schedule_and_offset_the_range),
-        cmocka_unit_test(cron_knows_no_anchor),
-        cmocka_unit_test(queries_stay_within_the_databases_of_the_task),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -134,12 +134,7 @@ int main(void)
     if (fd < 0 || write(fd, text, sizeof text - 1) != sizeof text - 1)
         return 1;
     close(fd);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_value_is_a_point),
-        cmocka_unit_test(what_is_encrypted_is_read_at_every_level),
-        cmocka_unit_test(what_is_cut_short_or_not_signed_is_wrong),
-    };
-    const int failed = RUN_TESTS(tests);
+    const int failed = run_all_tests(NULL, NULL);
     unlink(types);
     return failed;
 }

@@ -87,10 +87,5 @@ TEST(templates_that_make_no_sense_are_refused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(templates_report_what_the_parts_of_a_path_are),
-        cmocka_unit_test(wrong_lines_are_counted_and_the_others_taken),
-        cmocka_unit_test(templates_that_make_no_sense_are_refused),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -94,13 +94,7 @@ int main(void)
     kap_log_set_level(KAP_LOG_OFF);
     if (kap_engine_new(&o, &engine, &err) != KAP_OK)
         return 1;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(points_of_a_member_go_only_to_the_cluster),
-        cmocka_unit_test(a_bad_line_costs_itself),
-        cmocka_unit_test(a_refusal_of_the_cluster_is_returned),
-        cmocka_unit_test(points_of_a_single_server_go_to_its_engine),
-    };
-    const int failed = RUN_TESTS(tests);
+    const int failed = run_all_tests(NULL, NULL);
     kap_engine_free(engine);
     return failed;
 }

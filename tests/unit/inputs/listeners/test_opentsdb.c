@@ -141,11 +141,5 @@ TEST(bodies_may_be_packed)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lines_are_taken_one_by_one),
-        cmocka_unit_test(requests_hold_a_point_or_a_list),
-        cmocka_unit_test(bodies_may_be_packed),
-        cmocka_unit_test(bodies_may_come_in_pieces),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -133,13 +133,7 @@ int main(void)
     if (kap_engine_new(&o, &engine, &err) != KAP_OK)
         return 1;
     intake.engine = engine;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bad_lines_of_a_datagram_cost_themselves),
-        cmocka_unit_test(a_full_buffer_is_waited_for),
-        cmocka_unit_test(an_address_without_a_host_takes_both_families),
-        cmocka_unit_test(a_port_in_use_is_named),
-    };
-    const int failed = RUN_TESTS(tests);
+    const int failed = run_all_tests(NULL, NULL);
     kap_engine_free(engine);
     return failed;
 }

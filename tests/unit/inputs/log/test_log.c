@@ -146,13 +146,13 @@ static void check_round_trip(struct kap_random *r)
     has(all.p);
 }
 
-TEST(random_points_come_back_in_their_order)
+TEST_WITH(random_points_come_back_in_their_order, begin, drop_test_dir)
 {
     for_seeds(10, check_round_trip);
 }
 
 /* Agents write the same series again and again, which takes another path. */
-TEST(repeated_series_come_back)
+TEST_WITH(repeated_series_come_back, begin, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, all = { 0 };
     struct writer w;
@@ -171,7 +171,7 @@ TEST(repeated_series_come_back)
 }
 
 /* The writer remembers some measurements of a block, and here are more. */
-TEST(measurements_in_turn_come_back)
+TEST_WITH(measurements_in_turn_come_back, begin, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, all = { 0 };
     struct writer w;
@@ -213,12 +213,12 @@ static void check_changed_blocks(struct kap_random *r)
     close_log(&w);
 }
 
-TEST(changed_blocks_are_refused_or_read_within_their_bounds)
+TEST_WITH(changed_blocks_are_refused_or_read_within_their_bounds, begin, drop_test_dir)
 {
     for_seeds(2000, check_changed_blocks);
 }
 
-TEST(a_series_is_stored_once_in_a_segment)
+TEST_WITH(a_series_is_stored_once_in_a_segment, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 30, 0);
@@ -230,7 +230,7 @@ TEST(a_series_is_stored_once_in_a_segment)
 }
 
 /* Their names take twice the size of a segment. */
-TEST(many_series_share_a_segment_with_their_later_points)
+TEST_WITH(many_series_share_a_segment_with_their_later_points, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 20, 0);
@@ -244,7 +244,7 @@ TEST(many_series_share_a_segment_with_their_later_points)
     close_log(&w);
 }
 
-TEST(entries_are_numbered_across_segments_and_starts)
+TEST_WITH(entries_are_numbered_across_segments_and_starts, begin, drop_test_dir)
 {
     uint64_t index = 0;
     for (unsigned number = 1; number <= 2; number++) {
@@ -278,7 +278,7 @@ static void expect_responses(struct writer *w, int64_t span_ns, size_t most, uin
     kap_free(all.v);
 }
 
-TEST(has_the_responses_from_a_position_on)
+TEST_WITH(has_the_responses_from_a_position_on, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 32 << 10, 0); /* A segment has 1 KiB. */
@@ -304,7 +304,7 @@ TEST(has_the_responses_from_a_position_on)
     close_log(&w);
 }
 
-TEST(has_the_latest_tick_with_its_unanswered_queries)
+TEST_WITH(has_the_latest_tick_with_its_unanswered_queries, begin, drop_test_dir)
 {
     struct writer w;
     struct kap_segment_reader s;
@@ -333,7 +333,7 @@ static int64_t resumed(struct writer *w)
     return kap_input_log_stats(w->log).complete_after_ns;
 }
 
-TEST(knows_its_latest_gap_after_a_start)
+TEST_WITH(knows_its_latest_gap_after_a_start, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 30, 0);
@@ -352,7 +352,7 @@ TEST(knows_its_latest_gap_after_a_start)
     close_log(&w);
 }
 
-TEST(is_read_by_measurement_and_time)
+TEST_WITH(is_read_by_measurement_and_time, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 30, 0);
@@ -397,7 +397,7 @@ static unsigned goes_on_with(const char *lines)
     return kap_damage_count() - before;
 }
 
-TEST(a_torn_end_is_cut_off_without_a_report)
+TEST_WITH(a_torn_end_is_cut_off_without_a_report, begin, drop_test_dir)
 {
     off_t first, second = 2;
     for (off_t bytes = 0; bytes <= second; bytes += bytes < 20 ? 7 : 13) {
@@ -416,7 +416,7 @@ static void change_byte(const char *path, off_t at, char to)
     assert_true(f && fseeko(f, at, SEEK_SET) == 0 && fputc(to, f) != EOF && fclose(f) == 0);
 }
 
-TEST(damage_is_reported_once_and_costs_the_rest_of_the_segment)
+TEST_WITH(damage_is_reported_once_and_costs_the_rest_of_the_segment, begin, drop_test_dir)
 {
     off_t first, second;
     for (int is_sealed = 0; is_sealed < 2; is_sealed++) {
@@ -429,7 +429,7 @@ TEST(damage_is_reported_once_and_costs_the_rest_of_the_segment)
     assert_int_equal(goes_on_with("m v=1 1\nm v=3 3\n"), 1);
 }
 
-TEST(a_segment_of_another_format_stays_as_it_is)
+TEST_WITH(a_segment_of_another_format_stays_as_it_is, begin, drop_test_dir)
 {
     off_t first, second;
     struct stat st;
@@ -439,7 +439,7 @@ TEST(a_segment_of_another_format_stays_as_it_is)
     assert_true(stat(path, &st) == 0 && st.st_size > second);
 }
 
-TEST(the_oldest_segments_go_by_size)
+TEST_WITH(the_oldest_segments_go_by_size, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 20, 0);
@@ -455,7 +455,7 @@ TEST(the_oldest_segments_go_by_size)
     close_log(&w);
 }
 
-TEST(the_oldest_segments_go_by_the_time_of_their_arrival)
+TEST_WITH(the_oldest_segments_go_by_the_time_of_their_arrival, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 30, 24 * KAP_HOUR);
@@ -476,7 +476,7 @@ static void warns(const struct writer *w, const char *part)
     assert_true(!part || strstr(text.p, part));
 }
 
-TEST(points_above_the_rate_are_left_out_with_a_warning)
+TEST_WITH(points_above_the_rate_are_left_out_with_a_warning, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 30, 0);
@@ -497,7 +497,7 @@ TEST(points_above_the_rate_are_left_out_with_a_warning)
     close_log(&w);
 }
 
-TEST(a_hundred_thousand_points_a_second_are_within_the_rate)
+TEST_WITH(a_hundred_thousand_points_a_second_are_within_the_rate, begin, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct writer w;
@@ -513,7 +513,7 @@ TEST(a_hundred_thousand_points_a_second_are_within_the_rate)
     close_log(&w);
 }
 
-TEST(a_full_disk_costs_the_points_of_that_time)
+TEST_WITH(a_full_disk_costs_the_points_of_that_time, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 30, 0);
@@ -531,7 +531,7 @@ TEST(a_full_disk_costs_the_points_of_that_time)
     assert_int_equal(goes_on_with("m v=1 1\nn v=4 4\nm v=3 3\n"), 0);
 }
 
-TEST(the_journal_of_0_2_0_is_converted_once)
+TEST_WITH(the_journal_of_0_2_0_is_converted_once, begin, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf record = { 0 };
     struct writer w = { .parser = kap_line_parser_new() };
@@ -565,7 +565,7 @@ static void schema_is(struct kap_log_schema_query q, const char *want)
     STR_EQ(kap_buf_str(&text), want);
 }
 
-TEST(the_schema_has_all_segments)
+TEST_WITH(the_schema_has_all_segments, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 30, 0);
@@ -588,29 +588,5 @@ TEST(the_schema_has_all_segments)
 
 int main(void)
 {
-#define IN_DIR(name) cmocka_unit_test_setup_teardown(name, begin, drop_test_dir)
-    const struct CMUnitTest tests[] = {
-        IN_DIR(random_points_come_back_in_their_order),
-        IN_DIR(repeated_series_come_back),
-        IN_DIR(measurements_in_turn_come_back),
-        IN_DIR(changed_blocks_are_refused_or_read_within_their_bounds),
-        IN_DIR(a_series_is_stored_once_in_a_segment),
-        IN_DIR(many_series_share_a_segment_with_their_later_points),
-        IN_DIR(entries_are_numbered_across_segments_and_starts),
-        IN_DIR(has_the_responses_from_a_position_on),
-        IN_DIR(has_the_latest_tick_with_its_unanswered_queries),
-        IN_DIR(knows_its_latest_gap_after_a_start),
-        IN_DIR(is_read_by_measurement_and_time),
-        IN_DIR(a_torn_end_is_cut_off_without_a_report),
-        IN_DIR(damage_is_reported_once_and_costs_the_rest_of_the_segment),
-        IN_DIR(a_segment_of_another_format_stays_as_it_is),
-        IN_DIR(the_oldest_segments_go_by_size),
-        IN_DIR(the_oldest_segments_go_by_the_time_of_their_arrival),
-        IN_DIR(points_above_the_rate_are_left_out_with_a_warning),
-        IN_DIR(a_hundred_thousand_points_a_second_are_within_the_rate),
-        IN_DIR(a_full_disk_costs_the_points_of_that_time),
-        IN_DIR(the_journal_of_0_2_0_is_converted_once),
-        IN_DIR(the_schema_has_all_segments),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

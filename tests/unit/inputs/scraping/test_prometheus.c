@@ -75,11 +75,5 @@ TEST(openmetrics)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(metrics_become_points),
-        cmocka_unit_test(labels_keep_their_text),
-        cmocka_unit_test(openmetrics),
-        cmocka_unit_test(wrong_lines_are_counted_and_the_others_taken),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

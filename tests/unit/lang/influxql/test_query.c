@@ -1,10 +1,9 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "lang/influxql/influxql.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 #define START INT64_C(1577836800000000000) /* 2020-01-01T00:00:00Z */
 #define BOUNDS "time >= '2020-01-01T00:00:00Z' AND time < '2020-01-01T00:10:00.5Z'"
@@ -42,7 +41,7 @@ static void assert_refused(const char *text, const char *expected)
     assert_int_not_equal(kap_influxql_parse(kap_str(text), &q, NULL), KAP_OK);
 }
 
-static void what_can_never_work_is_refused(void **state)
+TEST(what_can_never_work_is_refused)
 {
     assert_refused("SELECT time FROM m", "failed to parse InfluxQL query: at least 1 non-time field must be queried");
     assert_refused("SELECT mean(v), w FROM m",
@@ -57,7 +56,7 @@ static void what_can_never_work_is_refused(void **state)
     assert_prints("SELECT mean(v) / 2, max(w) + 1 FROM m", "SELECT mean(v) / 2, max(w) + 1 FROM m WHERE " BOUNDS);
 }
 
-static void text_is_canonical(void **state)
+TEST(text_is_canonical)
 {
     assert_prints("select mean( \"v\" ) as \"v\" from \"a\".\"rp\".cpu where host = 'a' or x>5",
                   "SELECT mean(v) AS v FROM a.rp.cpu WHERE host = 'a' OR x > 5 AND " BOUNDS);
@@ -73,7 +72,7 @@ static void text_is_canonical(void **state)
     assert_prints("SELECT v FROM m -- comment\n", "SELECT v FROM m WHERE " BOUNDS);
 }
 
-static void literals_print_as_they_read(void **state)
+TEST(literals_print_as_they_read)
 {
     assert_prints(
         "SELECT -(v) + 2.50 * -3 / 1. FROM m WHERE a = 'it\\'s \\\\ \"x\"' AND b > 90m AND c != TRUE AND d "
@@ -85,7 +84,7 @@ static void literals_print_as_they_read(void **state)
                   "AND " BOUNDS);
 }
 
-static void clauses_behind_the_condition_stay(void **state)
+TEST(clauses_behind_the_condition_stay)
 {
     assert_prints("SELECT mean(v) FROM m GROUP BY host fill(previous) ORDER BY time DESC LIMIT 5 "
                   "OFFSET 6 SLIMIT 7 "
@@ -97,7 +96,7 @@ static void clauses_behind_the_condition_stay(void **state)
     assert_prints("SELECT mean(v) FROM m fill(null)", "SELECT mean(v) FROM m WHERE " BOUNDS);
 }
 
-static void the_task_adds_groups_and_fill(void **state)
+TEST(the_task_adds_groups_and_fill)
 {
     struct kap_influxql *q = parse("SELECT mean(v) FROM m GROUP BY gone");
     struct kap_error err;
@@ -123,7 +122,7 @@ static void the_task_adds_groups_and_fill(void **state)
     kap_influxql_free(q);
 }
 
-static void groups_may_start_with_the_query(void **state)
+TEST(groups_may_start_with_the_query)
 {
     struct kap_influxql *q = parse("SELECT mean(v) FROM m");
     const struct kap_influxql_dim dim = { .kind = KAP_INFLUXQL_TIME, .every_ns = KAP_MINUTE };
@@ -135,7 +134,7 @@ static void groups_may_start_with_the_query(void **state)
     kap_influxql_free(q);
 }
 
-static void sources_are_known(void **state)
+TEST(sources_are_known)
 {
     size_t n;
     struct kap_influxql *q = parse("SELECT v FROM \"d\".\"r\".\"m\", \"r2\".\"m\", m, d3../x/");
@@ -147,7 +146,7 @@ static void sources_are_known(void **state)
     kap_influxql_free(q);
 }
 
-static void mistakes_are_reported_as_influxdb_does(void **state)
+TEST(mistakes_are_reported_as_influxdb_does)
 {
     assert_refused("SELECT v FRM c", "failed to parse InfluxQL query: found FRM, expected FROM at line 1, char 10");
     assert_refused("SELECT v\nFROM",
@@ -195,7 +194,7 @@ static void mistakes_are_reported_as_influxdb_does(void **state)
     assert_refused("SELECT v FROM a LIMIT -5", "failed to parse InfluxQL query: LIMIT must be >= 0 at line 1, char 23");
 }
 
-static void depth_and_size_are_limited(void **state)
+TEST(depth_and_size_are_limited)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_influxql *q = NULL;
@@ -215,16 +214,5 @@ static void depth_and_size_are_limited(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_can_never_work_is_refused),
-        cmocka_unit_test(text_is_canonical),
-        cmocka_unit_test(literals_print_as_they_read),
-        cmocka_unit_test(clauses_behind_the_condition_stay),
-        cmocka_unit_test(the_task_adds_groups_and_fill),
-        cmocka_unit_test(groups_may_start_with_the_query),
-        cmocka_unit_test(sources_are_known),
-        cmocka_unit_test(mistakes_are_reported_as_influxdb_does),
-        cmocka_unit_test(depth_and_size_are_limited),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -77,11 +77,5 @@ TEST(test_operators_have_texts)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_printing),
-        cmocka_unit_test(test_literals),
-        cmocka_unit_test(test_copies_stand_alone),
-        cmocka_unit_test(test_operators_have_texts),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

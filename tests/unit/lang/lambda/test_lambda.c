@@ -566,14 +566,5 @@ TEST(test_local_time)
 int main(void)
 {
     setenv("TZ", "UTC", 1);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_compile_errors),  cmocka_unit_test(test_run_errors),
-        cmocka_unit_test(test_short_circuit),   cmocka_unit_test(test_types_may_change),
-        cmocka_unit_test(test_bool_results),    cmocka_unit_test(test_edges_of_integers),
-        cmocka_unit_test(test_state),           cmocka_unit_test(test_state_of_skipped_branches),
-        cmocka_unit_test(test_extra_functions), cmocka_unit_test(test_references),
-        cmocka_unit_test(test_depth_limit),     cmocka_unit_test(test_golden),
-        cmocka_unit_test(test_local_time),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

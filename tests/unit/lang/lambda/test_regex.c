@@ -240,14 +240,5 @@ TEST(test_shared)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_match),
-        cmocka_unit_test(test_errors),
-        cmocka_unit_test(test_replace),
-        cmocka_unit_test(test_catastrophic),
-        cmocka_unit_test(test_shared),
-        cmocka_unit_test(test_linear_again_and_again),
-        cmocka_unit_test(test_replace_without_backtracking),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -2,10 +2,9 @@
 #include "base/duration.h"
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/test_registry.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 #define V(v) \
     { \
@@ -62,9 +61,9 @@ static void set_ok(struct fixture *f, const char *name, struct kap_arg arg)
         fail_msg("%s: %s", name, f->err.msg);
 }
 
-static void each_kind_of_property_is_set(void **state)
+TEST_WITH(each_kind_of_property_is_set, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     const struct test_config *c = f->from.node->config;
     const struct kap_expr body = { .kind = KAP_EXPR_LITERAL };
     set_ok(f, "count", (struct kap_arg)V(kap_value_i(5)));
@@ -81,9 +80,9 @@ static void each_kind_of_property_is_set(void **state)
     assert_ptr_equal(c->lambda, &body);
 }
 
-static void lists_replace_or_add(void **state)
+TEST_WITH(lists_replace_or_add, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     const struct test_config *c = f->from.node->config;
     const struct kap_arg ab[] = { TEXT("a"), TEXT("b") }, cc[] = { TEXT("c") };
     assert_int_equal(call(f, f->from, KAP_OP_DOT, "as", ab, 2), KAP_OK);
@@ -97,9 +96,9 @@ static void lists_replace_or_add(void **state)
     assert_true(kap_str_is(c->value, "b"));
 }
 
-static void quiet_is_known_to_all(void **state)
+TEST_WITH(quiet_is_known_to_all, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     assert_int_equal(call(f, f->from, KAP_OP_DOT, "quiet", NONE), KAP_OK);
     assert_true(f->from.node->quiet);
 }
@@ -111,9 +110,9 @@ static void assert_fails(struct fixture *f, struct kap_bind_target on, enum kap_
     assert_string_equal(f->err.msg, expected);
 }
 
-static void arguments_of_wrong_kind_are_refused(void **state)
+TEST_WITH(arguments_of_wrong_kind_are_refused, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     const struct kap_arg five = V(kap_value_i(5)), field = { .kind = KAP_ARG_FIELD }, two[] = { TEXT("a"), TEXT("b") };
     assert_fails(f, f->from, KAP_OP_DOT, "measurement", NONE,
                  "line 3 char 7: too many arguments to set property Measurement on *pipeline.FromNode");
@@ -143,9 +142,9 @@ static void arguments_of_wrong_kind_are_refused(void **state)
                  "none");
 }
 
-static void the_wrong_operator_is_named(void **state)
+TEST_WITH(the_wrong_operator_is_named, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     assert_fails(f, f->source, KAP_OP_DOT, "from", NONE,
                  "line 3 char 7: no property method \"from\" on *pipeline.StreamNode, but chaining method "
                  "does exist. Use "
@@ -165,9 +164,9 @@ static void the_wrong_operator_is_named(void **state)
     assert_int_equal(call(f, f->from, KAP_OP_AT, "mirror", NONE), KAP_OK);
 }
 
-static void unknown_names_get_a_hint(void **state)
+TEST_WITH(unknown_names_get_a_hint, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     assert_fails(f, f->source, KAP_OP_PIPE, "frm", NONE,
                  "line 3 char 7: no method or property \"frm\" on *pipeline.StreamNode");
     assert_string_equal(f->hint, "did you mean |from(..)?");
@@ -179,9 +178,9 @@ static void unknown_names_get_a_hint(void **state)
     assert_string_equal(f->hint, "");
 }
 
-static void only_the_first_letter_is_free(void **state)
+TEST_WITH(only_the_first_letter_is_free, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     assert_int_equal(call(f, f->from, KAP_OP_PIPE, "HttpOut", NONE), KAP_OK);
     assert_fails(f, f->from, KAP_OP_PIPE, "httpout", NONE,
                  "line 3 char 7: no method or property \"httpout\" on *pipeline.FromNode");
@@ -189,9 +188,9 @@ static void only_the_first_letter_is_free(void **state)
                  "line 3 char 7: no method or property \"MEASUREMENT\" on *pipeline.FromNode");
 }
 
-static void places_where_methods_exist(void **state)
+TEST_WITH(places_where_methods_exist, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     assert_fails(f, f->source, KAP_OP_PIPE, "eval", NONE,
                  "line 3 char 7: no method or property \"eval\" on *pipeline.StreamNode");
     assert_fails(f, f->source, KAP_OP_PIPE, "query", NONE,
@@ -212,17 +211,17 @@ static void places_where_methods_exist(void **state)
     assert_int_equal(call(f, sink, KAP_OP_PIPE, "stats", NONE), KAP_OK);
 }
 
-static void edges_are_checked(void **state)
+TEST_WITH(edges_are_checked, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     assert_int_equal(call(f, f->from, KAP_OP_PIPE, "window", NONE), KAP_OK);
     assert_fails(f, f->ret, KAP_OP_PIPE, "window", NONE,
                  "line 3 char 7: error calling func \"window\" on obj *pipeline.WindowNode: cannot Window batch edge");
 }
 
-static void handlers_are_properties_of_alerts(void **state)
+TEST_WITH(handlers_are_properties_of_alerts, setup, teardown)
 {
-    struct fixture *f = *state;
+    struct fixture *f = *cmocka_state;
     const struct kap_arg channel = TEXT("#ops"), other = TEXT("#dev"), three = V(kap_value_i(3));
     assert_fails(f, f->from, KAP_OP_DOT, "slack", NONE,
                  "line 3 char 7: no method or property \"slack\" on *pipeline.FromNode");
@@ -247,17 +246,5 @@ static void handlers_are_properties_of_alerts(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_kind_of_property_is_set, setup, teardown),
-        cmocka_unit_test_setup_teardown(lists_replace_or_add, setup, teardown),
-        cmocka_unit_test_setup_teardown(quiet_is_known_to_all, setup, teardown),
-        cmocka_unit_test_setup_teardown(arguments_of_wrong_kind_are_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_wrong_operator_is_named, setup, teardown),
-        cmocka_unit_test_setup_teardown(unknown_names_get_a_hint, setup, teardown),
-        cmocka_unit_test_setup_teardown(only_the_first_letter_is_free, setup, teardown),
-        cmocka_unit_test_setup_teardown(places_where_methods_exist, setup, teardown),
-        cmocka_unit_test_setup_teardown(edges_are_checked, setup, teardown),
-        cmocka_unit_test_setup_teardown(handlers_are_properties_of_alerts, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -2,10 +2,9 @@
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/json.h"
 #include "lang/pipeline/test_registry.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 static struct kap_graph_node *add(struct kap_graph *g, struct kap_graph_node *parent, const struct kap_node_type *type)
 {
@@ -30,7 +29,7 @@ static void assert_dot(const struct kap_graph *g, const char *expected)
     assert_string_equal(b.p, expected);
 }
 
-static void nodes_get_defaults_names_and_edges(void **state)
+TEST(nodes_get_defaults_names_and_edges)
 {
     struct kap_graph *g = new_graph(KAP_TASK_STREAM);
     struct kap_graph_node *root = add(g, NULL, &test_stream), *from = add(g, root, &test_from);
@@ -51,7 +50,7 @@ static void nodes_get_defaults_names_and_edges(void **state)
     kap_graph_unref(NULL);
 }
 
-static void wrong_edges_are_refused(void **state)
+TEST(wrong_edges_are_refused)
 {
     struct kap_graph *g = new_graph(KAP_TASK_BATCH);
     struct kap_graph_node *query = add(g, add(g, NULL, &test_batch), &test_query), *n = NULL;
@@ -64,7 +63,7 @@ static void wrong_edges_are_refused(void **state)
 }
 
 /* Each link of a node takes a number, and the node is called after its last one. */
-static void a_second_parent_renames(void **state)
+TEST(a_second_parent_renames)
 {
     struct kap_graph *g = new_graph(KAP_TASK_STREAM);
     struct kap_graph_node *root = add(g, NULL, &test_stream);
@@ -83,7 +82,7 @@ static void a_second_parent_renames(void **state)
     kap_graph_unref(g);
 }
 
-static void the_batch_source_is_not_drawn(void **state)
+TEST(the_batch_source_is_not_drawn)
 {
     struct kap_graph *g = new_graph(KAP_TASK_BATCH);
     add(g, add(g, add(g, NULL, &test_batch), &test_query), &test_eval);
@@ -105,7 +104,7 @@ static int64_t passed(void *ctx, const struct kap_graph_node *from, size_t child
     return 10 * from->id + (int64_t)child;
 }
 
-static void counters_are_drawn_in_both_views(void **state)
+TEST(counters_are_drawn_in_both_views)
 {
     struct kap_graph *g = new_graph(KAP_TASK_STREAM);
     add(g, add(g, NULL, &test_stream), &test_from);
@@ -126,7 +125,7 @@ static void counters_are_drawn_in_both_views(void **state)
     kap_graph_unref(g);
 }
 
-static void json_leaves_secrets_out(void **state)
+TEST(json_leaves_secrets_out)
 {
     struct kap_graph *g = new_graph(KAP_TASK_STREAM);
     struct kap_graph_node *out = add(g, add(g, add(g, NULL, &test_stream), &test_from), &test_out);
@@ -144,7 +143,7 @@ static void json_leaves_secrets_out(void **state)
     kap_graph_unref(g);
 }
 
-static void checks_run_parents_first(void **state)
+TEST(checks_run_parents_first)
 {
     struct kap_graph *g = new_graph(KAP_TASK_STREAM);
     struct kap_graph_node *from = add(g, add(g, NULL, &test_stream), &test_from);
@@ -159,7 +158,7 @@ static void checks_run_parents_first(void **state)
 }
 
 /* A diamond many times over: each node once, parents first. */
-static void sorting_visits_each_node_once(void **state)
+TEST(sorting_visits_each_node_once)
 {
     struct kap_graph *g = new_graph(KAP_TASK_STREAM);
     struct kap_graph_node *top = add(g, add(g, NULL, &test_stream), &test_from);
@@ -185,7 +184,7 @@ static void count_free(void *p)
     ++*(int *)p;
 }
 
-static void owned_things_go_with_the_graph(void **state)
+TEST(owned_things_go_with_the_graph)
 {
     int freed = 0;
     struct kap_graph *g = new_graph(KAP_TASK_STREAM);
@@ -200,16 +199,5 @@ static void owned_things_go_with_the_graph(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nodes_get_defaults_names_and_edges),
-        cmocka_unit_test(wrong_edges_are_refused),
-        cmocka_unit_test(a_second_parent_renames),
-        cmocka_unit_test(the_batch_source_is_not_drawn),
-        cmocka_unit_test(counters_are_drawn_in_both_views),
-        cmocka_unit_test(json_leaves_secrets_out),
-        cmocka_unit_test(checks_run_parents_first),
-        cmocka_unit_test(sorting_visits_each_node_once),
-        cmocka_unit_test(owned_things_go_with_the_graph),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -472,22 +472,5 @@ TEST(test_json)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_values),
-        cmocka_unit_test(test_logic),
-        cmocka_unit_test(test_printf),
-        cmocka_unit_test(test_text_functions),
-        cmocka_unit_test(test_parse_errors),
-        cmocka_unit_test(test_render_errors),
-        cmocka_unit_test(test_limits),
-        cmocka_unit_test(test_html),
-        cmocka_unit_test(test_constant),
-        cmocka_unit_test(test_fill),
-        cmocka_unit_test(test_json),
-        cmocka_unit_test(test_lazy_choices),
-        cmocka_unit_test(test_place_of_mistakes),
-        cmocka_unit_test(test_as_go),
-        cmocka_unit_test(test_local_time),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -22,7 +22,7 @@ static void check_values(const char *text, const char *want)
     assert_string_equal(kap_buf_str(&got).p, want);
 }
 
-static void values_are_vars_and_limits(void **state)
+TEST(values_are_vars_and_limits)
 {
     check_values(
         "// The owner is ann\n\n// Warn above\n// (percent)\nvar warn = 80.0\nvar least = -5m\nvar name = 'x'\n"
@@ -52,7 +52,7 @@ static void check_mistake(const char *text, const char *want)
     assert_string_equal(got, want);
 }
 
-static void mistakes_have_a_place_and_a_correction(void **state)
+TEST(mistakes_have_a_place_and_a_correction)
 {
     check_mistake("stream|from().where(lambda: \"a\" = 1)", "1:33+1 ==");
     check_mistake("stream|from().where(lambda: \"a\" <> 1)", "1:33+2 !=");
@@ -63,7 +63,7 @@ static void mistakes_have_a_place_and_a_correction(void **state)
     check_mistake("stream|from(", "1:13+1 ");
 }
 
-static void each_word_has_a_sentence(void **state)
+TEST(each_word_has_a_sentence)
 {
     const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -88,10 +88,5 @@ static void each_word_has_a_sentence(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(values_are_vars_and_limits),
-        cmocka_unit_test(mistakes_have_a_place_and_a_correction),
-        cmocka_unit_test(each_word_has_a_sentence),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -3,10 +3,9 @@
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/test_registry.h"
 #include "lang/tick/tick.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 static struct kap_tick_script *parse(const char *text)
 {
@@ -58,7 +57,7 @@ static void assert_dot(const char *text, const char *expected)
     kap_graph_unref(g);
 }
 
-static void scripts_become_graphs(void **state)
+TEST(scripts_become_graphs)
 {
     assert_dot("stream|from().measurement('m')|window().period(10s)|httpOut('o')",
                "digraph t {\nstream0 -> from1;\nfrom1 -> window2;\nwindow2 -> http_out3;\n}");
@@ -78,7 +77,7 @@ static const struct test_config *config(const struct kap_graph *g, size_t node)
     return g->nodes[node]->config;
 }
 
-static void vars_of_all_types_reach_properties(void **state)
+TEST(vars_of_all_types_reach_properties)
 {
     struct kap_graph *g = must_eval("var meas = 'cpu'\nvar per = 10s\nvar n = 2\nvar lim = 1.5\nvar on = TRUE\n"
                                     "var neg = -n\nvar tags = ['host', meas, *]\nvar cond = lambda: \"v\" > lim\n"
@@ -98,7 +97,7 @@ static void vars_of_all_types_reach_properties(void **state)
     kap_graph_unref(g);
 }
 
-static void lambdas_are_put_into_lambdas(void **state)
+TEST(lambdas_are_put_into_lambdas)
 {
     struct kap_graph *g = must_eval("var re = /a/\nvar a = lambda: \"x\" > 1 OR \"y\" =~ re\n"
                                     "var b = lambda: a AND f(a, 5)\nstream|from().crit(b)");
@@ -108,7 +107,7 @@ static void lambdas_are_put_into_lambdas(void **state)
     kap_graph_unref(g);
 }
 
-static void lambdas_do_not_explode(void **state)
+TEST(lambdas_do_not_explode)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_adds(&b, "var l0 = lambda: \"x\" + 1\n");
@@ -120,7 +119,7 @@ static void lambdas_do_not_explode(void **state)
     assert_int_equal(err.status, KAP_ELIMIT);
 }
 
-static void time_is_a_function_of_group_by(void **state)
+TEST(time_is_a_function_of_group_by)
 {
     struct kap_graph *g = must_eval("var t = time(1m, -5s)\nbatch|query('q')|eval(time(30s), 'host')|eval(t)");
     assert_int_equal(config(g, 2)->nargs, 2);
@@ -134,7 +133,7 @@ static void time_is_a_function_of_group_by(void **state)
     assert_null(eval("batch|query('q')|eval(time(1m, 2m, 3m))", detect, NULL, NULL, &err));
 }
 
-static void mistakes_are_reported_in_the_reference_s_words(void **state)
+TEST(mistakes_are_reported_in_the_reference_s_words)
 {
     assert_refused("strem|from()", "invalid task type: invalid");
     assert_refused("var s = stream", "task does nothing");
@@ -160,7 +159,7 @@ static void mistakes_are_reported_in_the_reference_s_words(void **state)
     assert_refused("var x = stream|from().nope\n", "line 1 char 22: object *pipeline.FromNode has no property nope");
 }
 
-static void hints_name_what_was_meant(void **state)
+TEST(hints_name_what_was_meant)
 {
     struct kap_error err;
     struct kap_tick_hint hint;
@@ -188,7 +187,7 @@ static struct kap_tick_vars vars_of(const char *json)
     return v;
 }
 
-static void given_vars_take_the_place_of_defaults(void **state)
+TEST(given_vars_take_the_place_of_defaults)
 {
     struct kap_error err;
     struct kap_tick_vars given = vars_of(
@@ -209,7 +208,7 @@ static void given_vars_take_the_place_of_defaults(void **state)
     kap_graph_unref(g);
 }
 
-static void given_vars_must_fit(void **state)
+TEST(given_vars_must_fit)
 {
     static const struct {
         const char *script, *vars, *expected;
@@ -237,7 +236,7 @@ static void given_vars_must_fit(void **state)
     }
 }
 
-static void templates_list_their_vars(void **state)
+TEST(templates_list_their_vars)
 {
     struct kap_error err;
     struct kap_tick_vars vars = { 0 };
@@ -280,7 +279,7 @@ static void note_warning(void *ctx, int line, int character, const char *message
     kap_buf_addf(ctx, "%d:%d %s\n", line, character, message);
 }
 
-static void lambdas_that_cannot_work_are_reported(void **state)
+TEST(lambdas_that_cannot_work_are_reported)
 {
     static const char script[] = "var a = lambda: \"v\" + 1\nstream|from()\n    .crit(lambda: 1 + 'a')|eval(a)";
     struct kap_error err;
@@ -301,7 +300,7 @@ static void lambdas_that_cannot_work_are_reported(void **state)
 }
 
 /* Unknown functions, wrong numbers of arguments, types that no data can have; and what data may still make right. */
-static void what_no_data_can_make_work_is_reported_with_its_place(void **state)
+TEST(what_no_data_can_make_work_is_reported_with_its_place)
 {
     static const struct {
         const char *lambda, *told;
@@ -333,7 +332,7 @@ static void what_no_data_can_make_work_is_reported_with_its_place(void **state)
     }
 }
 
-static void a_given_value_without_a_var_is_reported(void **state)
+TEST(a_given_value_without_a_var_is_reported)
 {
     struct kap_error err;
     struct kap_tick_vars vars;
@@ -351,7 +350,7 @@ static void a_given_value_without_a_var_is_reported(void **state)
     assert_string_equal(told.p, "1:1 the script has no var wran, did you mean warn?\n");
 }
 
-static void functions_work_on_constants(void **state)
+TEST(functions_work_on_constants)
 {
     struct kap_graph *g = must_eval("var n = int('41') + 1\nvar s = string(n)\nvar d = duration(10, 1s)\n"
                                     "stream|from().count(n).measurement(s).period(d)");
@@ -367,7 +366,7 @@ static void functions_work_on_constants(void **state)
     assert_null(eval("var n = hour(now()) + 1\nstream|from()", detect, NULL, NULL, &err)); /* not the same everywhere */
 }
 
-static void scripts_are_evaluated_as_often_as_wanted(void **state)
+TEST(scripts_are_evaluated_as_often_as_wanted)
 {
     struct kap_tick_script *s = parse("var l = lambda: \"a\" > 1\nvar m = lambda: l OR l\nstream|from().crit(m)");
     const struct kap_tick_options opt = { .registry = &test_registry, .type = KAP_TASK_INVALID };
@@ -384,22 +383,5 @@ static void scripts_are_evaluated_as_often_as_wanted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(scripts_become_graphs),
-        cmocka_unit_test(vars_of_all_types_reach_properties),
-        cmocka_unit_test(lambdas_are_put_into_lambdas),
-        cmocka_unit_test(lambdas_do_not_explode),
-        cmocka_unit_test(time_is_a_function_of_group_by),
-        cmocka_unit_test(mistakes_are_reported_in_the_reference_s_words),
-        cmocka_unit_test(hints_name_what_was_meant),
-        cmocka_unit_test(given_vars_take_the_place_of_defaults),
-        cmocka_unit_test(given_vars_must_fit),
-        cmocka_unit_test(lambdas_that_cannot_work_are_reported),
-        cmocka_unit_test(what_no_data_can_make_work_is_reported_with_its_place),
-        cmocka_unit_test(a_given_value_without_a_var_is_reported),
-        cmocka_unit_test(functions_work_on_constants),
-        cmocka_unit_test(templates_list_their_vars),
-        cmocka_unit_test(scripts_are_evaluated_as_often_as_wanted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

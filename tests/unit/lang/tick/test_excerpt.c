@@ -1,14 +1,13 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/tick/tick.h"
+#include "test.h"
 
 #include <stdio.h>
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
-static void the_caret_stands_below_the_place(void **state)
+TEST(the_caret_stands_below_the_place)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     assert_true(kap_tick_error_excerpt(&b, KAP_STR("stream\n\t|frm()\n"),
@@ -22,7 +21,7 @@ static void the_caret_stands_below_the_place(void **state)
     assert_string_equal(b.p, "    2 | \n      | ^\n");
 }
 
-static void what_other_languages_write_is_reported(void **state)
+TEST(what_other_languages_write_is_reported)
 {
     static const char *const cases[][3] = {
         { "a && b", "3", "did you mean AND?" },
@@ -43,7 +42,7 @@ static void what_other_languages_write_is_reported(void **state)
     }
 }
 
-static void long_lines_are_cut(void **state)
+TEST(long_lines_are_cut)
 {
     char text[2001];
     memset(text, 'x', sizeof text - 1);
@@ -55,7 +54,7 @@ static void long_lines_are_cut(void **state)
     assert_int_equal(strchr(second, '^') - second, 8 + 80);
 }
 
-static void messages_without_a_place_get_none(void **state)
+TEST(messages_without_a_place_get_none)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     assert_false(kap_tick_error_excerpt(&b, KAP_STR("x"), "task does nothing", NULL));
@@ -65,7 +64,7 @@ static void messages_without_a_place_get_none(void **state)
     assert_int_equal(b.n, 0);
 }
 
-static void a_hint_reports_the_place_that_the_message_does_not(void **state)
+TEST(a_hint_reports_the_place_that_the_message_does_not)
 {
     const struct kap_tick_hint hint = { .line = 2, .character = 3 };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -79,12 +78,5 @@ static void a_hint_reports_the_place_that_the_message_does_not(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_caret_stands_below_the_place),
-        cmocka_unit_test(what_other_languages_write_is_reported),
-        cmocka_unit_test(long_lines_are_cut),
-        cmocka_unit_test(messages_without_a_place_get_none),
-        cmocka_unit_test(a_hint_reports_the_place_that_the_message_does_not),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -1,10 +1,9 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/tick/tick.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 static char *format(const char *text)
 {
@@ -32,7 +31,7 @@ static void assert_formats(const char *text, const char *expected)
     assert_string_equal(twice, once);
 }
 
-static void chains_are_laid_out(void **state)
+TEST(chains_are_laid_out)
 {
     assert_formats("stream|from().measurement('m').groupBy('a','b')|window()@udf().x(1)",
                    "stream\n    |from()\n        .measurement('m')\n        .groupBy('a', 'b')\n    "
@@ -43,7 +42,7 @@ static void chains_are_laid_out(void **state)
     assert_formats("", "");
 }
 
-static void literals_keep_their_spelling(void **state)
+TEST(literals_keep_their_spelling)
 {
     assert_formats("var a=0.50", "var a = 0.5\n");
     assert_formats("var a=5.0", "var a = 5.0\n");
@@ -61,7 +60,7 @@ static void literals_keep_their_spelling(void **state)
     assert_formats("var a = \xC3\xA9t\xC3\xA9", "var a = \xC3\xA9t\xC3\xA9\n");
 }
 
-static void operators_and_parentheses(void **state)
+TEST(operators_and_parentheses)
 {
     assert_formats("var a=(1+2)*3", "var a = (1 + 2) * 3\n");
     assert_formats("var a=((1+2))*3", "var a = (1 + 2) * 3\n");
@@ -78,7 +77,7 @@ static void operators_and_parentheses(void **state)
 }
 
 /* Statements have no end mark: without their parentheses these would run together. */
-static void neighbours_stay_apart(void **state)
+TEST(neighbours_stay_apart)
 {
     assert_formats("5 (-3)", "5\n\n(-3)\n");
     assert_formats("var a int (*)", "var a int\n\n(*)\n");
@@ -90,7 +89,7 @@ static void neighbours_stay_apart(void **state)
 
 /* Arguments have lines of their own when the last one began on another line; so what was on one line comes out
  * otherwise when it is formatted again, as with the reference. */
-static void breaks_are_the_users(void **state)
+TEST(breaks_are_the_users)
 {
     assert_formats_once("a|join(stream|from())", "a\n    |join(stream\n            |from())\n");
     assert_formats_once("a\n|join(\nstream\n|from())", "a\n    |join(\n        stream\n            |from()\n    )\n");
@@ -101,7 +100,7 @@ static void breaks_are_the_users(void **state)
     assert_formats_once("var a = 'x\ny' + 'z'", "var a = 'x\ny' +\n'z'\n");
 }
 
-static void comments_stay(void **state)
+TEST(comments_stay)
 {
     assert_formats(
         "// head\n//   indented\n//\n// two\n\n// apart\nstream // after\n|from() // from\n.m('m') // end\n",
@@ -112,7 +111,7 @@ static void comments_stay(void **state)
 }
 
 /* The reference drops some of these; here they stay. */
-static void comments_in_odd_places_stay(void **state)
+TEST(comments_in_odd_places_stay)
 {
     static const char *const scripts[] = {
         "x|f( // a\n)",
@@ -145,11 +144,5 @@ static void comments_in_odd_places_stay(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(chains_are_laid_out),         cmocka_unit_test(literals_keep_their_spelling),
-        cmocka_unit_test(operators_and_parentheses),   cmocka_unit_test(neighbours_stay_apart),
-        cmocka_unit_test(breaks_are_the_users),        cmocka_unit_test(comments_stay),
-        cmocka_unit_test(comments_in_odd_places_stay),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

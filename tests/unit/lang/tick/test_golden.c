@@ -7,13 +7,12 @@
 #include "stream/nodes/nodes.h"
 #include "lang/pipeline/dot.h"
 #include "lang/tick/tick.h"
+#include "test.h"
 
 #include <dirent.h>
 #include <jansson.h>
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #define CASES "tests/golden/cases"
 #define PREFIX "invalid TICKscript: "
@@ -199,7 +198,7 @@ static void check_area(const char *area)
         free(entries);
 }
 
-static void scripts_of_the_golden_cases(void **state)
+TEST(scripts_of_the_golden_cases)
 {
     static const char *const areas[] = { "alert", "batch", "lambda", "nodes", "stream", "tick", "window" };
     for (size_t i = 0; i < KAP_COUNT(areas); i++)
@@ -210,6 +209,5 @@ static void scripts_of_the_golden_cases(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(scripts_of_the_golden_cases) };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -1,10 +1,9 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/tick/tick.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 #define PRIMARY \
     "expected: \"number\",\"string\",\"duration\",\"identifier\",\"TRUE\",\"FALSE\",\"==\",\"(\",\"-\",\"!\""
@@ -28,7 +27,7 @@ static struct kap_tick_script *parse(const char *text)
     return s;
 }
 
-static void errors_name_place_and_expectation(void **state)
+TEST(errors_name_place_and_expectation)
 {
     assert_refused("stream\n    |from(", "parser: unexpected EOF line 2 char 11 in \"    |from(\". " PRIMARY);
     assert_refused("stream|from()|",
@@ -43,7 +42,7 @@ static void errors_name_place_and_expectation(void **state)
     assert_refused("x.a(b\n", "parser: unexpected EOF line 2 char 1 in \"\". expected: \")\"");
 }
 
-static void errors_of_the_lexer_are_shown(void **state)
+TEST(errors_of_the_lexer_are_shown)
 {
     assert_refused(
         "a.b(‘c’)",
@@ -62,7 +61,7 @@ static void errors_of_the_lexer_are_shown(void **state)
 }
 
 /* Letters of any script, digits of any script behind the first one; no signs. */
-static void names_are_letters_as_unicode_has_them(void **state)
+TEST(names_are_letters_as_unicode_has_them)
 {
     static const char *const good[] = { "größe", "λ", "数据", "x٣", "Ⴀ_1", "ªº" };
     static const char *const bad[] = { "€",
@@ -85,7 +84,7 @@ static void names_are_letters_as_unicode_has_them(void **state)
     }
 }
 
-static void numbers_must_be_sound(void **state)
+TEST(numbers_must_be_sound)
 {
     assert_refused("var x = 09", "parser: illegal number syntax: \"09\"");
     assert_refused("var x = 9223372036854775808", "parser: illegal number syntax: \"9223372036854775808\"");
@@ -114,7 +113,7 @@ static enum kap_status try_parse(char *text, struct kap_error *err)
     return st;
 }
 
-static void nesting_is_limited(void **state)
+TEST(nesting_is_limited)
 {
     struct kap_error err;
     assert_int_equal(try_parse(repeat("var x = ", "(", 100000, ""), &err), KAP_ELIMIT);
@@ -135,7 +134,7 @@ static void assert_type(const char *text, enum kap_task_type type)
     kap_tick_script_free(s);
 }
 
-static void the_task_type_is_what_chains_start_from(void **state)
+TEST(the_task_type_is_what_chains_start_from)
 {
     assert_type("stream|from()", KAP_TASK_STREAM);
     assert_type("batch|query('x')", KAP_TASK_BATCH);
@@ -149,7 +148,7 @@ static void the_task_type_is_what_chains_start_from(void **state)
     assert_type("\xef\xbb\xbfstream|from()", KAP_TASK_STREAM); /* as some editors begin a file */
 }
 
-static void dbrp_statements_are_gathered(void **state)
+TEST(dbrp_statements_are_gathered)
 {
     const struct kap_dbrp *d;
     struct kap_tick_script *s = parse("dbrp \"a\".\"r one\"\nstream|from()\ndbrp \"d \\\"q\\\"\" . \"r2\"");
@@ -159,7 +158,7 @@ static void dbrp_statements_are_gathered(void **state)
     kap_tick_script_free(s);
 }
 
-static void lambdas_stand_alone(void **state)
+TEST(lambdas_stand_alone)
 {
     struct kap_tick_lambda *l = NULL;
     struct kap_error err;
@@ -172,7 +171,7 @@ static void lambdas_stand_alone(void **state)
     assert_string_equal(err.msg, "parser: unexpected number line 1 char 3 in \"1 2\". expected: \"EOF\"");
 }
 
-static void precedence_binds_as_documented(void **state)
+TEST(precedence_binds_as_documented)
 {
     struct kap_tick_lambda *l = NULL;
     struct kap_error err;
@@ -190,7 +189,7 @@ static void precedence_binds_as_documented(void **state)
     kap_tick_lambda_free(l);
 }
 
-static void literals_have_values(void **state)
+TEST(literals_have_values)
 {
     struct kap_tick_lambda *l = NULL;
     struct kap_error err;
@@ -217,17 +216,5 @@ static void literals_have_values(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(errors_name_place_and_expectation),
-        cmocka_unit_test(errors_of_the_lexer_are_shown),
-        cmocka_unit_test(names_are_letters_as_unicode_has_them),
-        cmocka_unit_test(numbers_must_be_sound),
-        cmocka_unit_test(nesting_is_limited),
-        cmocka_unit_test(the_task_type_is_what_chains_start_from),
-        cmocka_unit_test(dbrp_statements_are_gathered),
-        cmocka_unit_test(lambdas_stand_alone),
-        cmocka_unit_test(precedence_binds_as_documented),
-        cmocka_unit_test(literals_have_values),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -1,10 +1,9 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/tick/tick.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
-#include <cmocka.h>
 
 static void assert_round(const char *json, bool declared, const char *expected)
 {
@@ -20,7 +19,7 @@ static void assert_round(const char *json, bool declared, const char *expected)
     kap_tick_vars_done(&v);
 }
 
-static void each_type_reads_and_writes(void **state)
+TEST(each_type_reads_and_writes)
 {
     assert_round("{}", false, "{}");
     assert_round("null", false, "{}");
@@ -58,7 +57,7 @@ static void assert_refused(const char *json, const char *expected)
     assert_null(v.arena);
 }
 
-static void values_must_fit_their_type(void **state)
+TEST(values_must_fit_their_type)
 {
     assert_refused("[]", "vars are not an object");
     assert_refused("{\"a\":5}", "invalid var a: a type is missing");
@@ -82,7 +81,7 @@ static void values_must_fit_their_type(void **state)
                      KAP_EINVAL);
 }
 
-static void nested_lists_are_limited(void **state)
+TEST(nested_lists_are_limited)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_adds(&b, "{\"a\":");
@@ -95,7 +94,7 @@ static void nested_lists_are_limited(void **state)
     assert_int_equal(kap_tick_vars_parse(kap_buf_str(&b), &v, NULL), KAP_ELIMIT);
 }
 
-static void vars_are_found_by_name(void **state)
+TEST(vars_are_found_by_name)
 {
     struct kap_tick_vars v;
     assert_int_equal(
@@ -113,11 +112,5 @@ static void vars_are_found_by_name(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_type_reads_and_writes),
-        cmocka_unit_test(values_must_fit_their_type),
-        cmocka_unit_test(nested_lists_are_limited),
-        cmocka_unit_test(vars_are_found_by_name),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

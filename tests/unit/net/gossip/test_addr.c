@@ -86,9 +86,5 @@ TEST(text_and_sockets)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_others_are_spoken_to_with_decides),
-        cmocka_unit_test(text_and_sockets),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

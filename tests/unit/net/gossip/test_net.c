@@ -247,13 +247,5 @@ TEST(nonsense_on_both_ports_costs_a_counter)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(seeds_bring_members_together_and_a_leave_is_seen),
-        cmocka_unit_test(names_are_resolved_and_failures_reported),
-        cmocka_unit_test(a_mapped_address_is_advertised_as_four_bytes),
-        cmocka_unit_test(a_refused_connection_is_a_failed_join),
-        cmocka_unit_test(a_port_in_use_is_named),
-        cmocka_unit_test(nonsense_on_both_ports_costs_a_counter),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -532,22 +532,5 @@ TEST(plain_text_is_refused_unless_allowed)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(captured_packets_are_read_and_written_again_byte_for_byte),
-        cmocka_unit_test(a_flipped_byte_is_noticed),
-        cmocka_unit_test(the_end_of_a_stream_message_is_found),
-        cmocka_unit_test(other_encoders_are_understood),
-        cmocka_unit_test(nonsense_is_refused),
-        cmocka_unit_test(text_of_32_bytes_is_raw16_and_never_str8_or_bin),
-        cmocka_unit_test(signed_fields_are_written_like_unsigned_ones),
-        cmocka_unit_test(a_compound_with_empty_or_missing_parts_is_survived),
-        cmocka_unit_test(a_crc_over_nothing_is_survived),
-        cmocka_unit_test(tags_go_there_and_back),
-        cmocka_unit_test(lzw_gives_back_what_it_took),
-        cmocka_unit_test(lzw_of_nothing_is_clear_and_end),
-        cmocka_unit_test(every_form_of_seal_opens_again),
-        cmocka_unit_test(the_ring_rotates),
-        cmocka_unit_test(plain_text_is_refused_unless_allowed),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

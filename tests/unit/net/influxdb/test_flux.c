@@ -120,12 +120,5 @@ TEST(what_is_damaged_is_named)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tables_are_blocks_by_their_group_keys),
-        cmocka_unit_test(types_quotes_defaults_and_missing_values),
-        cmocka_unit_test(a_second_result_has_columns_of_its_own),
-        cmocka_unit_test(errors_of_the_query_are_reported),
-        cmocka_unit_test(what_is_damaged_is_named),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -360,21 +360,5 @@ TEST(flux_is_asked_as_the_api_wants_it)
 int main(void)
 {
     kap_log_set_level(KAP_LOG_OFF);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_write_says_where_it_goes_and_who_writes),
-        cmocka_unit_test(packed_writes_are_gzip),
-        cmocka_unit_test(redirects_are_followed_with_the_body),
-        cmocka_unit_test(a_shared_secret_signs_a_token),
-        cmocka_unit_test(a_query_that_is_rate_limited_is_worth_repeating),
-        cmocka_unit_test(what_the_server_cannot_take_now_is_repeated),
-        cmocka_unit_test(what_the_server_refuses_is_given_up),
-        cmocka_unit_test(the_next_url_answers_when_one_is_down),
-        cmocka_unit_test(errors_are_the_servers_own_words),
-        cmocka_unit_test(a_timeout_ends_a_query),
-        cmocka_unit_test(new_settings_save_what_waits),
-        cmocka_unit_test(an_influxdb_that_works_brakes_those_who_write),
-        cmocka_unit_test(a_removed_cluster_is_unknown),
-        cmocka_unit_test(flux_is_asked_as_the_api_wants_it),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -60,6 +60,5 @@ TEST(flux)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(influxql), cmocka_unit_test(flux) };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

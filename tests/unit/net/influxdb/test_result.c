@@ -238,14 +238,5 @@ TEST(who_takes_the_series_can_end_it)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(series_are_put_together_wherever_the_pieces_end),
-        cmocka_unit_test(a_series_ends_where_another_one_begins),
-        cmocka_unit_test(errors_are_influxdbs_own),
-        cmocka_unit_test(damage_is_reported),
-        cmocka_unit_test(integers_stay_integers_in_messagepack),
-        cmocka_unit_test(integers_stay_integers_in_json),
-        cmocka_unit_test(who_takes_the_series_can_end_it),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -283,14 +283,5 @@ TEST(any_order_of_work_gives_what_a_list_gives)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(records_come_back_as_they_were),
-        cmocka_unit_test(what_is_done_stays_done),
-        cmocka_unit_test(a_record_that_was_cut_short_is_not_there),
-        cmocka_unit_test(damage_costs_one_record),
-        cmocka_unit_test(a_later_format_is_left_alone),
-        cmocka_unit_test(a_segment_without_a_whole_head_is_no_obstacle),
-        cmocka_unit_test(any_order_of_work_gives_what_a_list_gives),
-    };
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    return run_all_tests(set_up, tear_down);
 }

@@ -2,11 +2,10 @@
 
 #include "base/mem.h"
 #include "base/receipt.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
-#include <cmocka.h>
 
 #define S INT64_C(1000000000)
 
@@ -79,7 +78,7 @@ static void end(struct kap_standby *s)
 }
 
 /* The word may come first, in other pieces, and more often than the points; equal points are counted. */
-static void only_what_did_not_arrive_is_written(void **state)
+TEST(only_what_did_not_arrive_is_written)
 {
     struct kap_standby *s = begin(1 << 20);
     say(s, "one", "m v=1 1\nm v=3 3\n", 0);
@@ -104,7 +103,7 @@ static bool is_mine(void *ctx, struct kap_str task)
 }
 
 /* Who sent them has died; too much is held; the end. */
-static void nothing_is_held_longer_than_it_must(void **state)
+TEST(nothing_is_held_longer_than_it_must)
 {
     struct kap_standby *s = begin(200);
     hold(s, "mine", "a", "m v=1 1\n", 1, 5 * S);
@@ -121,7 +120,7 @@ static void nothing_is_held_longer_than_it_must(void **state)
 }
 
 /* After some minutes it is forgotten. */
-static void old_word_is_forgotten(void **state)
+TEST(old_word_is_forgotten)
 {
     struct kap_standby *s = begin(1 << 20);
     say(s, "a", "m v=1 1\n", 100 * S);
@@ -134,7 +133,7 @@ static void old_word_is_forgotten(void **state)
 }
 
 /* As long as points arrive, though late, the others wait as well; not when they stop. */
-static void a_slow_influxdb_is_waited_for(void **state)
+TEST(a_slow_influxdb_is_waited_for)
 {
     struct kap_standby *s = begin(1 << 20);
     hold(s, "t", "a", "m v=1 1\n", 1, 10 * S);
@@ -153,11 +152,5 @@ static void a_slow_influxdb_is_waited_for(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_what_did_not_arrive_is_written),
-        cmocka_unit_test(nothing_is_held_longer_than_it_must),
-        cmocka_unit_test(old_word_is_forgotten),
-        cmocka_unit_test(a_slow_influxdb_is_waited_for),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -204,19 +204,7 @@ TEST(statements_quote_names)
 int main(void)
 {
     arena = kap_arena_new();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_missing_is_made_and_what_fits_stays),
-        cmocka_unit_test(what_does_not_fit_is_made_anew),
-        cmocka_unit_test(what_is_not_wanted_goes),
-        cmocka_unit_test(foreign_ones_are_left_alone_and_left_overs_are_not),
-        cmocka_unit_test(removed_members_lose_theirs),
-        cmocka_unit_test(each_member_has_a_subscription_with_one_destination),
-        cmocka_unit_test(the_set_that_the_cluster_had_goes_with_what_members_left_behind),
-        cmocka_unit_test(udp_goes_by_the_host),
-        cmocka_unit_test(tokens_name_their_cluster),
-        cmocka_unit_test(statements_quote_names),
-    };
-    const int failed = RUN_TESTS(tests);
+    const int failed = run_all_tests(NULL, NULL);
     kap_arena_free(arena);
     return failed;
 }

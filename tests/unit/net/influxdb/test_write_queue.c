@@ -184,7 +184,7 @@ static void rests(int64_t seconds)
     now_ns++;
 }
 
-TEST(requests_go_as_they_came_while_all_is_well)
+TEST_WITH(requests_go_as_they_came_while_all_is_well, set_up, tear_down)
 {
     add("ab");
     add("c");
@@ -195,7 +195,7 @@ TEST(requests_go_as_they_came_while_all_is_well)
     assert_int_equal(kap_write_queue_bytes(queue), 0);
 }
 
-TEST(they_are_joined_behind_a_failure_in_their_order)
+TEST_WITH(they_are_joined_behind_a_failure_in_their_order, set_up, tear_down)
 {
     add("a");
     add("b");
@@ -212,7 +212,7 @@ TEST(they_are_joined_behind_a_failure_in_their_order)
     assert_int_equal(count.errors, 0);
 }
 
-TEST(the_pause_that_a_server_asks_for_is_kept)
+TEST_WITH(the_pause_that_a_server_asks_for_is_kept, set_up, tear_down)
 {
     struct kap_write_attempt a;
     add("a");
@@ -222,7 +222,7 @@ TEST(the_pause_that_a_server_asks_for_is_kept)
     answers("a", 204, "");
 }
 
-TEST(what_is_too_large_is_cut)
+TEST_WITH(what_is_too_large_is_cut, set_up, tear_down)
 {
     add("abcd");
     answers("abcd", 413, "");
@@ -238,7 +238,7 @@ TEST(what_is_too_large_is_cut)
     answers("f", 204, "");
 }
 
-TEST(a_partial_write_costs_the_refused_points_alone)
+TEST_WITH(a_partial_write_costs_the_refused_points_alone, set_up, tear_down)
 {
     struct kap_write_queue_stats st;
     add("abc");
@@ -249,7 +249,7 @@ TEST(a_partial_write_costs_the_refused_points_alone)
     assert_int_equal(count.done, 2);
 }
 
-TEST(a_refusal_costs_no_other_request)
+TEST_WITH(a_refusal_costs_no_other_request, set_up, tear_down)
 {
     add("a");
     add("b");
@@ -266,7 +266,7 @@ TEST(a_refusal_costs_no_other_request)
     assert_int_equal(count.errors, 1);
 }
 
-TEST(a_server_that_fails_at_one_request_gets_the_next)
+TEST_WITH(a_server_that_fails_at_one_request_gets_the_next, set_up, tear_down)
 {
     add("a");
     add("b");
@@ -278,7 +278,7 @@ TEST(a_server_that_fails_at_one_request_gets_the_next)
     assert_int_equal(kap_write_queue_bytes(queue), 0);
 }
 
-TEST(one_that_fails_at_all_loses_nothing)
+TEST_WITH(one_that_fails_at_all_loses_nothing, set_up, tear_down)
 {
     add("a");
     add("b");
@@ -290,7 +290,7 @@ TEST(one_that_fails_at_all_loses_nothing)
     assert_int_equal(count.done, 2);
 }
 
-TEST(a_dropped_database_is_made_again)
+TEST_WITH(a_dropped_database_is_made_again, set_up, tear_down)
 {
     struct kap_write_entry *e = request("a");
     e->create = true;
@@ -303,7 +303,7 @@ TEST(a_dropped_database_is_made_again)
     answers("a", 204, "");
 }
 
-TEST(what_nobody_makes_is_waited_for)
+TEST_WITH(what_nobody_makes_is_waited_for, set_up, tear_down)
 {
     add("a");
     answers("a", 404, "database not found: \"d\"");
@@ -313,7 +313,7 @@ TEST(what_nobody_makes_is_waited_for)
     answers("a", 204, "");
 }
 
-TEST(the_oldest_points_go_first)
+TEST_WITH(the_oldest_points_go_first, set_up, tear_down)
 {
     struct kap_write_queue_stats st;
     add("a");
@@ -325,7 +325,7 @@ TEST(the_oldest_points_go_first)
     answers("c", 204, "");
 }
 
-TEST(parts_of_a_request_go_together)
+TEST_WITH(parts_of_a_request_go_together, set_up, tear_down)
 {
     struct kap_write_attempt a;
     struct kap_write_entry *e = request("a");
@@ -342,7 +342,7 @@ static void count_reported(void *points, const struct kap_influxdb_write *w, int
     *(int64_t *)points += w->points;
 }
 
-TEST(a_request_is_reported_if_other_replicas_hold_any_of_its_parts)
+TEST_WITH(a_request_is_reported_if_other_replicas_hold_any_of_its_parts, set_up, tear_down)
 {
     for (int shared = 0; shared < 4; shared++) {
         int64_t reported = 0;
@@ -410,7 +410,7 @@ static int64_t waits(void)
     return st.points;
 }
 
-TEST(a_crash_costs_the_last_moment)
+TEST_WITH(a_crash_costs_the_last_moment, set_up_disk, tear_down_disk)
 {
     struct kap_write_entry *e = request("c");
     e->more = true;
@@ -426,7 +426,7 @@ TEST(a_crash_costs_the_last_moment)
     assert_int_equal(kap_write_queue_due(queue), INT64_MAX);
 }
 
-TEST(what_was_taken_does_not_come_again)
+TEST_WITH(what_was_taken_does_not_come_again, set_up_disk, tear_down_disk)
 {
     add("a");
     add("b");
@@ -439,7 +439,7 @@ TEST(what_was_taken_does_not_come_again)
     answers("c", 204, "");
 }
 
-TEST(behind_a_failure_memory_is_empty)
+TEST_WITH(behind_a_failure_memory_is_empty, set_up_disk, tear_down_disk)
 {
     struct kap_write_queue_stats st;
     add("a");
@@ -459,7 +459,7 @@ TEST(behind_a_failure_memory_is_empty)
     assert_int_equal(waits(), 0);
 }
 
-TEST(an_end_saves_all)
+TEST_WITH(an_end_saves_all, set_up_disk, tear_down_disk)
 {
     struct kap_write_attempt a;
     struct kap_write_entry *e = request("d");
@@ -477,7 +477,7 @@ TEST(an_end_saves_all)
     answers("abcd", 204, "");
 }
 
-TEST(what_is_on_disk_is_cut_and_refused_as_well)
+TEST_WITH(what_is_on_disk_is_cut_and_refused_as_well, set_up_disk, tear_down_disk)
 {
     struct kap_write_queue_stats st;
     add("abcd");
@@ -496,7 +496,7 @@ TEST(what_is_on_disk_is_cut_and_refused_as_well)
     assert_int_equal(st.points, 0);
 }
 
-TEST(the_oldest_segment_goes_when_the_disk_is_full)
+TEST_WITH(the_oldest_segment_goes_when_the_disk_is_full, set_up_disk, tear_down_disk)
 {
     struct kap_write_queue_stats st;
     add("a");
@@ -519,7 +519,7 @@ TEST(the_oldest_segment_goes_when_the_disk_is_full)
     answers("n", 204, "");
 }
 
-TEST(what_is_too_old_goes)
+TEST_WITH(what_is_too_old_goes, set_up_disk, tear_down_disk)
 {
     add("a");
     answers("a", 503, "");
@@ -557,7 +557,7 @@ static bool answer_any(uint64_t dice, char *taken)
 }
 
 /* With any answers and restarts, what comes out is what went in, in its order; only what was cut may come twice. */
-TEST(nothing_is_lost_whatever_happens)
+TEST_WITH(nothing_is_lost_whatever_happens, set_up_disk, tear_down_disk)
 {
     struct kap_random random;
     kap_random_seed(&random, 11);
@@ -587,32 +587,5 @@ TEST(nothing_is_lost_whatever_happens)
 int main(void)
 {
     kap_log_set_level(KAP_LOG_OFF);
-#define QUEUE_TEST(t) cmocka_unit_test_setup_teardown(t, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(answers_mean_what_the_table_says),
-        cmocka_unit_test(lines_are_cut_where_they_end),
-        QUEUE_TEST(requests_go_as_they_came_while_all_is_well),
-        QUEUE_TEST(they_are_joined_behind_a_failure_in_their_order),
-        QUEUE_TEST(the_pause_that_a_server_asks_for_is_kept),
-        QUEUE_TEST(what_is_too_large_is_cut),
-        QUEUE_TEST(a_partial_write_costs_the_refused_points_alone),
-        QUEUE_TEST(a_refusal_costs_no_other_request),
-        QUEUE_TEST(a_server_that_fails_at_one_request_gets_the_next),
-        QUEUE_TEST(one_that_fails_at_all_loses_nothing),
-        QUEUE_TEST(a_dropped_database_is_made_again),
-        QUEUE_TEST(what_nobody_makes_is_waited_for),
-        QUEUE_TEST(the_oldest_points_go_first),
-        QUEUE_TEST(parts_of_a_request_go_together),
-        QUEUE_TEST(a_request_is_reported_if_other_replicas_hold_any_of_its_parts),
-#define DISK_TEST(t) cmocka_unit_test_setup_teardown(t, set_up_disk, tear_down_disk)
-        DISK_TEST(a_crash_costs_the_last_moment),
-        DISK_TEST(what_was_taken_does_not_come_again),
-        DISK_TEST(behind_a_failure_memory_is_empty),
-        DISK_TEST(an_end_saves_all),
-        DISK_TEST(what_is_on_disk_is_cut_and_refused_as_well),
-        DISK_TEST(the_oldest_segment_goes_when_the_disk_is_full),
-        DISK_TEST(what_is_too_old_goes),
-        DISK_TEST(nothing_is_lost_whatever_happens),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

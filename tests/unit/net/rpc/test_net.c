@@ -4,14 +4,13 @@
 #include "base/mem.h"
 #include "base/random.h"
 #include "base/version.h"
-#include <setjmp.h>
+#include "test.h"
 #include <stdarg.h>
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 static const char *const ids[] = { "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002",
                                    "00000000-0000-4000-8000-000000000003" };
@@ -207,7 +206,7 @@ static int tear_down(void **state)
     return uv_loop_close(&loop); /* busy: a handle was left open */
 }
 
-static void test_members_link_and_talk(void **state)
+TEST_WITH(test_members_link_and_talk, set_up, tear_down)
 {
     static struct node a, b;
     open_linked(&a, &b);
@@ -240,7 +239,7 @@ static void test_members_link_and_talk(void **state)
     kap_rpc_net_close(b.net);
 }
 
-static void test_large_messages_arrive_whole(void **state)
+TEST_WITH(test_large_messages_arrive_whole, set_up, tear_down)
 {
     static struct node a, b;
     open_linked(&a, &b);
@@ -260,7 +259,7 @@ static void test_large_messages_arrive_whole(void **state)
     kap_rpc_net_close(b.net);
 }
 
-static void test_strangers_only_reach_the_member_service(void **state)
+TEST_WITH(test_strangers_only_reach_the_member_service, set_up, tear_down)
 {
     static struct node a, b;
     char address[32];
@@ -288,7 +287,7 @@ static void test_strangers_only_reach_the_member_service(void **state)
     kap_rpc_net_close(b.net);
 }
 
-static void test_failures_are_named(void **state)
+TEST_WITH(test_failures_are_named, set_up, tear_down)
 {
     static struct node a;
     struct kap_error err;
@@ -337,7 +336,7 @@ static void on_answer_again(void *ctx, enum kap_status status, struct kap_str by
 }
 
 /* The loop does its other work between the calls. */
-static void test_a_failed_call_is_repeated_at_once(void **state)
+TEST_WITH(test_a_failed_call_is_repeated_at_once, set_up, tear_down)
 {
     static struct node a;
     node_open(&a, 0, cluster);
@@ -350,7 +349,7 @@ static void test_a_failed_call_is_repeated_at_once(void **state)
 }
 
 /* As after a cut that was healed: what was dialled before hangs, and the next attempt would come after a pause. */
-static void test_who_was_seen_is_dialled_anew(void **state)
+TEST_WITH(test_who_was_seen_is_dialled_anew, set_up, tear_down)
 {
     static struct node a;
     const struct sockaddr_in any = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
@@ -385,7 +384,7 @@ static void test_who_was_seen_is_dialled_anew(void **state)
     close(silent);
 }
 
-static void test_other_protocols_are_cut_off(void **state)
+TEST_WITH(test_other_protocols_are_cut_off, set_up, tear_down)
 {
     static struct node a;
     node_open(&a, 0, cluster);
@@ -403,7 +402,7 @@ static void test_other_protocols_are_cut_off(void **state)
     kap_rpc_net_close(a.net);
 }
 
-static void test_a_member_that_comes_back_is_linked_again(void **state)
+TEST_WITH(test_a_member_that_comes_back_is_linked_again, set_up, tear_down)
 {
     static struct node a, b;
     open_linked(&a, &b);
@@ -429,7 +428,7 @@ static int dial_node(const struct node *n)
     return s;
 }
 
-static void test_only_the_listed_key_is_a_member(void **state)
+TEST_WITH(test_only_the_listed_key_is_a_member, set_up, tear_down)
 {
     static struct node a, b;
     node_open(&a, 0, cluster);
@@ -452,7 +451,7 @@ static void test_only_the_listed_key_is_a_member(void **state)
     kap_rpc_net_close(b.net);
 }
 
-static void test_a_call_can_demand_a_key(void **state)
+TEST_WITH(test_a_call_can_demand_a_key, set_up, tear_down)
 {
     static struct node a, b;
     char address[32];
@@ -475,7 +474,7 @@ static void test_a_call_can_demand_a_key(void **state)
     kap_rpc_net_close(b.net);
 }
 
-static void test_plain_text_and_tls_do_not_mix(void **state)
+TEST_WITH(test_plain_text_and_tls_do_not_mix, set_up, tear_down)
 {
     static struct node a, b, c;
     char address[32];
@@ -506,7 +505,7 @@ static void test_plain_text_and_tls_do_not_mix(void **state)
     kap_rpc_net_close(c.net);
 }
 
-static void test_strangers_do_not_keep_members_out(void **state)
+TEST_WITH(test_strangers_do_not_keep_members_out, set_up, tear_down)
 {
     static struct node a, b;
     int idle[200];
@@ -562,7 +561,7 @@ static struct kap_rpc_frame read_until(int s, uint8_t type, struct kap_buf *byte
     return (struct kap_rpc_frame){ 0 };
 }
 
-static void test_other_versions_are_understood_or_refused_clearly(void **state)
+TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_down)
 {
     static struct node a;
     struct kap_error err;
@@ -615,7 +614,7 @@ static void test_other_versions_are_understood_or_refused_clearly(void **state)
     kap_rpc_net_close(a.net);
 }
 
-static void test_the_version_of_a_member_that_is_listed_after_its_hello_is_known(void **state)
+TEST_WITH(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known, set_up, tear_down)
 {
     static struct node a;
     struct kap_rpc_version known;
@@ -656,7 +655,7 @@ static void say(int s, uint8_t type, uint16_t channel, uint64_t id, const char *
 }
 
 /* Types and channels of later versions: what wants an answer gets one, the rest is skipped, the link stays. */
-static void test_what_a_newer_member_says_does_no_harm(void **state)
+TEST_WITH(test_what_a_newer_member_says_does_no_harm, set_up, tear_down)
 {
     static struct node a;
     struct kap_error err;
@@ -681,7 +680,7 @@ static void test_what_a_newer_member_says_does_no_harm(void **state)
 }
 
 /* A machine that lost its power resets no connection. */
-static void test_a_member_that_falls_silent_is_given_up(void **state)
+TEST_WITH(test_a_member_that_falls_silent_is_given_up, set_up, tear_down)
 {
     static struct node a;
     keep_alive_ns = 400 * KAP_MS; /* a tick that is up to 250 ms late counts as silence */
@@ -706,7 +705,7 @@ static void test_a_member_that_falls_silent_is_given_up(void **state)
     kap_rpc_net_close(a.net);
 }
 
-static void test_what_is_too_large_is_refused_before_it_is_sent(void **state)
+TEST_WITH(test_what_is_too_large_is_refused_before_it_is_sent, set_up, tear_down)
 {
     static struct node a;
     node_open_with(&a, 0, cluster, NULL);
@@ -724,7 +723,7 @@ static void test_what_is_too_large_is_refused_before_it_is_sent(void **state)
     kap_rpc_net_close(a.net);
 }
 
-static void test_one_that_asks_and_does_not_read_is_cut_off(void **state)
+TEST_WITH(test_one_that_asks_and_does_not_read_is_cut_off, set_up, tear_down)
 {
     static struct node a;
     node_open_with(&a, 0, other_cluster, NULL);
@@ -785,7 +784,7 @@ static void wait_for_its_end(int s)
 }
 
 /* A client with a new key completes the handshake, and can do nothing else. */
-static void test_garbage_inside_tls_costs_a_counter(void **state)
+TEST_WITH(test_garbage_inside_tls_costs_a_counter, set_up, tear_down)
 {
     static struct node a;
     struct kap_random random;
@@ -820,7 +819,7 @@ static void test_garbage_inside_tls_costs_a_counter(void **state)
     kap_rpc_net_close(a.net);
 }
 
-static void test_keys_are_kept_and_guarded(void **state)
+TEST_WITH(test_keys_are_kept_and_guarded, set_up, tear_down)
 {
     struct kap_tls *again;
     struct kap_error err;
@@ -848,28 +847,5 @@ static void test_keys_are_kept_and_guarded(void **state)
 
 int main(void)
 {
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(test_members_link_and_talk),
-        TEST(test_large_messages_arrive_whole),
-        TEST(test_strangers_only_reach_the_member_service),
-        TEST(test_failures_are_named),
-        TEST(test_a_failed_call_is_repeated_at_once),
-        TEST(test_who_was_seen_is_dialled_anew),
-        TEST(test_other_protocols_are_cut_off),
-        TEST(test_a_member_that_comes_back_is_linked_again),
-        TEST(test_only_the_listed_key_is_a_member),
-        TEST(test_a_call_can_demand_a_key),
-        TEST(test_plain_text_and_tls_do_not_mix),
-        TEST(test_strangers_do_not_keep_members_out),
-        TEST(test_other_versions_are_understood_or_refused_clearly),
-        TEST(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known),
-        TEST(test_what_a_newer_member_says_does_no_harm),
-        TEST(test_a_member_that_falls_silent_is_given_up),
-        TEST(test_what_is_too_large_is_refused_before_it_is_sent),
-        TEST(test_one_that_asks_and_does_not_read_is_cut_off),
-        TEST(test_garbage_inside_tls_costs_a_counter),
-        TEST(test_keys_are_kept_and_guarded),
-    };
-    return cmocka_run_group_tests(tests, make_keys, drop_keys);
+    return run_all_tests(make_keys, drop_keys);
 }

@@ -493,30 +493,5 @@ TEST(without_repair_what_is_lost_stays_lost)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_definition_reaches_all_at_once),
-        cmocka_unit_test(the_last_writer_wins_everywhere),
-        cmocka_unit_test(writers_at_the_same_time_agree_on_one),
-        cmocka_unit_test(lost_pushes_are_repaired),
-        cmocka_unit_test(for_how_long_one_lacks_changes),
-        cmocka_unit_test(a_deletion_wins_over_who_missed_it),
-        cmocka_unit_test(a_single_server_removes_its_tombstones),
-        cmocka_unit_test(a_tombstone_goes_when_all_have_seen_it),
-        cmocka_unit_test(a_deletion_counts_whose_clock_went_back_over_a_restart),
-        cmocka_unit_test(what_is_not_stored_is_not_reported),
-        cmocka_unit_test(a_refused_change_is_undone),
-        cmocka_unit_test(done_comes_when_it_is_durable),
-        cmocka_unit_test(a_restart_finds_what_was_stored),
-        cmocka_unit_test(a_clock_that_is_off_changes_nothing),
-        cmocka_unit_test(the_cluster_wins_at_an_add),
-        cmocka_unit_test(a_new_one_does_not_undo_what_was_changed_after_it),
-        cmocka_unit_test(a_removed_one_keeps_definitions_and_loses_tombstones),
-        cmocka_unit_test(limits),
-        cmocka_unit_test(what_cannot_be_read_costs_a_counter),
-        cmocka_unit_test(walks_go_by_id_and_skip_what_was_dropped),
-        cmocka_unit_test(many_definitions_are_repaired_in_one_go),
-        cmocka_unit_test(without_tombstones_the_dead_come_back),
-        cmocka_unit_test(without_repair_what_is_lost_stays_lost),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -68,13 +68,5 @@ TEST(a_clock_too_far_ahead_is_refused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(stamps_rise_whatever_the_wall_clock_does),
-        cmocka_unit_test(a_stamp_shows_its_wall_clock),
-        cmocka_unit_test(a_counter_that_is_full_runs_into_the_milliseconds),
-        cmocka_unit_test(what_follows_an_observed_stamp_is_larger),
-        cmocka_unit_test(an_older_stamp_teaches_nothing),
-        cmocka_unit_test(a_clock_too_far_ahead_is_refused),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -227,19 +227,5 @@ TEST(each_repetition_counts_once_in_order)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_not_past_the_latest_event_is_old),
-        cmocka_unit_test(a_change_to_the_level_that_is_known_is_old),
-        cmocka_unit_test(equal_replicas_report_each_event_once_whatever_its_time),
-        cmocka_unit_test(a_replica_with_a_transferred_state_continues_after_a_late_point),
-        cmocka_unit_test(overlapping_batches_have_events_for_the_same_point),
-        cmocka_unit_test(a_new_replica_may_continue_at_the_same_data_time),
-        cmocka_unit_test(entries_order_the_events_of_one_time_for_a_replica_with_a_transferred_state),
-        cmocka_unit_test(a_late_point_of_a_later_entry_is_new_unless_it_may_be_from_another_log),
-        cmocka_unit_test(a_task_that_starts_again_repeats_nothing),
-        cmocka_unit_test(a_time_ahead_of_the_clock_holds_nothing_back),
-        cmocka_unit_test(each_change_counts_once_in_order),
-        cmocka_unit_test(each_repetition_counts_once_in_order),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

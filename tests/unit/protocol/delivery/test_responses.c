@@ -67,11 +67,5 @@ TEST(the_number_of_responses_is_limited)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(data_expire_before_their_response),
-        cmocka_unit_test(replaced_data_have_their_own_age),
-        cmocka_unit_test(the_oldest_data_make_way_for_new_ones),
-        cmocka_unit_test(the_number_of_responses_is_limited),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

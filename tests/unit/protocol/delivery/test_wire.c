@@ -111,10 +111,5 @@ TEST(a_core_survives_rubbish)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_written_is_read),
-        cmocka_unit_test(what_ends_too_early_is_bad),
-        cmocka_unit_test(a_core_survives_rubbish),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

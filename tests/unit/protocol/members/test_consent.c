@@ -68,9 +68,5 @@ TEST(a_token_ends_after_an_hour_and_may_be_typed)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_token_is_good_once_and_for_who_proves_it),
-        cmocka_unit_test(a_token_ends_after_an_hour_and_may_be_typed),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -524,26 +524,5 @@ int main(void)
     int64_t runs;
     if (getenv("KAP_SEEDS") && kap_str_to_i64(kap_str(getenv("KAP_SEEDS")), &runs) && runs > 0)
         seeds = (uint64_t)runs;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_that_start_at_once_are_one_cluster),
-        cmocka_unit_test(the_order_of_the_starts_does_not_matter),
-        cmocka_unit_test(a_late_one_does_not_form_another_cluster),
-        cmocka_unit_test(of_two_that_form_a_cluster_one_waits),
-        cmocka_unit_test(a_partition_while_they_start_leaves_one_cluster),
-        cmocka_unit_test(whoever_lost_its_data_takes_its_old_place),
-        cmocka_unit_test(definitions_of_both_are_kept_and_contradictions_are_not_merged),
-        cmocka_unit_test(a_server_with_definitions_is_joined),
-        cmocka_unit_test(servers_that_know_themselves_as_localhost_are_listed_by_their_addresses),
-        cmocka_unit_test(a_removed_member_stays_out_until_it_is_added),
-        cmocka_unit_test(two_clusters_with_several_members_are_reported),
-        cmocka_unit_test(the_shared_secret_decides_who_joins),
-        cmocka_unit_test(without_a_secret_an_admin_and_strangers_are_asked_for_one),
-        cmocka_unit_test(a_ca_vouches_for_servers_with_an_admin),
-        cmocka_unit_test(with_a_secret_the_list_may_have_one_address),
-        cmocka_unit_test(a_refused_server_is_excluded_while_its_cluster_answers),
-        cmocka_unit_test(what_a_lone_server_has_configured_yields_to_its_cluster),
-        cmocka_unit_test(what_a_new_cluster_has_configured_yields_to_the_survivor),
-        cmocka_unit_test(one_that_reaches_nobody_says_so),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

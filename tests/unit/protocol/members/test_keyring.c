@@ -219,15 +219,5 @@ TEST(rotations_on_top_of_each_other_end_well)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_first_add_makes_a_key_and_hands_it_over),
-        cmocka_unit_test(a_rotation_loses_nobody_at_any_step),
-        cmocka_unit_test(one_that_was_away_gets_the_new_key),
-        cmocka_unit_test(a_removal_rotates_and_takes_the_key_away),
-        cmocka_unit_test(removed_while_it_was_down_it_never_sees_the_new_key),
-        cmocka_unit_test(the_last_one_left_has_a_fresh_key_for_the_next_add),
-        cmocka_unit_test(another_goes_on_when_the_one_that_began_is_gone),
-        cmocka_unit_test(rotations_on_top_of_each_other_end_well),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

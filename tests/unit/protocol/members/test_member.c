@@ -522,32 +522,5 @@ TEST(whom_nobody_vouched_for_removes_nobody)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(alone_it_is_uninitialized),
-        cmocka_unit_test(an_add_makes_both_initialized_under_the_adders_id),
-        cmocka_unit_test(everybody_lists_everybody_in_the_order_of_the_adds),
-        cmocka_unit_test(definitions_meet_at_an_add),
-        cmocka_unit_test(what_runs_is_not_ended_by_an_add),
-        cmocka_unit_test(adding_again_changes_nothing),
-        cmocka_unit_test(a_member_of_another_cluster_is_refused),
-        cmocka_unit_test(what_an_operator_gets_wrong),
-        cmocka_unit_test(a_removed_one_is_alone_with_a_fresh_id),
-        cmocka_unit_test(a_member_can_remove_itself),
-        cmocka_unit_test(removed_while_it_was_down),
-        cmocka_unit_test(the_last_one_left_keeps_the_cluster_id),
-        cmocka_unit_test(a_restart_with_a_new_address_is_the_same_member),
-        cmocka_unit_test(an_adoption_that_got_lost_is_repeated),
-        cmocka_unit_test(who_knows_itself_as_localhost_is_listed_as_others_reach_it),
-        cmocka_unit_test(adding_again_mends_addresses),
-        cmocka_unit_test(who_cannot_be_reached_from_the_other_side_is_reported_what_to_set),
-        cmocka_unit_test(two_that_add_each_other_are_joined),
-        cmocka_unit_test(all_show_the_same_order),
-        cmocka_unit_test(two_adders_at_once_do_not_share_one),
-        cmocka_unit_test(strangers_get_nothing),
-        cmocka_unit_test(members_added_by_different_ones_trust_each_other),
-        cmocka_unit_test(an_operator_may_demand_a_fingerprint),
-        cmocka_unit_test(a_member_with_another_key_is_refused_and_named),
-        cmocka_unit_test(whom_nobody_vouched_for_removes_nobody),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -176,16 +176,5 @@ int main(void)
         kap_uuid_random(&random, ids[i]);
         all[i] = (struct kap_placement_member){ .id = kap_str(ids[i]), .lives = true };
     }
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_task_runs_on_as_many_members_as_asked_for),
-        cmocka_unit_test(a_member_that_comes_takes_its_share_and_nothing_else_moves),
-        cmocka_unit_test(a_member_that_dies_moves_only_what_it_had),
-        cmocka_unit_test(the_standby_is_the_one_who_runs_it_when_a_holder_dies),
-        cmocka_unit_test(five_members_have_a_checkpoint_and_the_standby_always_does),
-        cmocka_unit_test(with_a_copy_everywhere_there_is_no_standby),
-        cmocka_unit_test(all_members_get_all_points_unless_they_may_select),
-        cmocka_unit_test(tasks_are_spread_evenly),
-        cmocka_unit_test(who_leaves_runs_nothing_unless_nobody_stays),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -108,13 +108,5 @@ int main(void)
         snprintf(names[i], sizeof names[i], "m%d", i);
         members[i] = kap_str(names[i]);
     }
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(as_many_as_asked_for_each_once),
-        cmocka_unit_test(the_order_in_which_members_are_listed_does_not_matter),
-        cmocka_unit_test(losing_a_member_moves_only_what_it_owned),
-        cmocka_unit_test(first_ranks_are_spread_evenly),
-        cmocka_unit_test(nobody_owns_among_nobody),
-        cmocka_unit_test(an_order_is_strict),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

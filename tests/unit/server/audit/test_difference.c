@@ -155,12 +155,5 @@ static int unload(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(a_task),
-                                        cmocka_unit_test(secrets),
-                                        cmocka_unit_test(an_option_may_be_named_like_bookkeeping),
-                                        cmocka_unit_test(each_marked_option_is_hidden_wherever_it_is_set),
-                                        cmocka_unit_test(secrets_of_scripts),
-                                        cmocka_unit_test(a_changed_secret_is_a_change),
-                                        cmocka_unit_test(the_url_of_a_calendar) };
-    return cmocka_run_group_tests(tests, load, unload);
+    return run_all_tests(load, unload);
 }

@@ -142,13 +142,5 @@ TEST(members_that_exchange_their_lists_end_with_equal_ones)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_crashes_quarantine_their_innermost_common_work),
-        cmocka_unit_test(what_does_not_count),
-        cmocka_unit_test(a_file_belongs_to_its_member_in_all_versions),
-        cmocka_unit_test(damaged_lines_cost_only_themselves),
-        cmocka_unit_test(crashes_without_blame_do_not_displace_a_quarantine),
-        cmocka_unit_test(members_that_exchange_their_lists_end_with_equal_ones),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

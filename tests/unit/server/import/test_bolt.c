@@ -169,11 +169,5 @@ TEST(other_files_are_none)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_key_of_a_store_is_read_in_order),
-        cmocka_unit_test(a_gob_becomes_json),
-        cmocka_unit_test(damage_costs_what_it_hit),
-        cmocka_unit_test(other_files_are_none),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -72,7 +72,7 @@ static bool moves_with(const char *line)
     return kap_heartbeat_data_moved(data);
 }
 
-TEST(what_timers_emit_is_no_data)
+TEST_WITH(what_timers_emit_is_no_data, start, stop)
 {
     define("stats", "var m = stream|from().measurement('m')\nm|stats(1ms)|derivative('emitted')");
     define("barrier",
@@ -84,7 +84,7 @@ TEST(what_timers_emit_is_no_data)
     assert_true(moves_with("m v=1"));
 }
 
-TEST(data_that_all_fail_do_not_count)
+TEST_WITH(data_that_all_fail_do_not_count, start, stop)
 {
     define("t", "stream|from()|eval(lambda: \"v\" + 1.0).as('w')|where(lambda: \"w\" > 100.0)");
     assert_true(moves_with("m v=1"));
@@ -92,14 +92,14 @@ TEST(data_that_all_fail_do_not_count)
     assert_true(moves_with("m x=1\nm v=2"));
 }
 
-TEST(one_branch_that_works_is_enough)
+TEST_WITH(one_branch_that_works_is_enough, start, stop)
 {
     define("t", "var m = stream|from()\nm|eval(lambda: \"x\" + 1.0).as('w')\nm|eval(lambda: \"v\" + 1.0).as('w')");
     assert_true(moves_with("m v=1"));
     assert_false(moves_with("m y=1"));
 }
 
-TEST(a_node_behind_a_window_fails_until_it_works)
+TEST_WITH(a_node_behind_a_window_fails_until_it_works, start, stop)
 {
     define("t", "stream|from()|window().period(10s).every(10s)|eval(lambda: \"v\" + 1.0).as('w')");
     assert_true(moves_with("m x=1 0"));
@@ -110,11 +110,5 @@ TEST(a_node_behind_a_window_fails_until_it_works)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_timers_emit_is_no_data, start, stop),
-        cmocka_unit_test_setup_teardown(data_that_all_fail_do_not_count, start, stop),
-        cmocka_unit_test_setup_teardown(one_branch_that_works_is_enough, start, stop),
-        cmocka_unit_test_setup_teardown(a_node_behind_a_window_fails_until_it_works, start, stop),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -608,19 +608,5 @@ TEST(test_tasks_come_and_go_under_load)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_routing),
-        cmocka_unit_test(test_the_series_that_a_task_watches),
-        cmocka_unit_test(test_errors_and_counters),
-        cmocka_unit_test(measurements_that_come_in_turn_are_counted),
-        cmocka_unit_test(test_rewrite),
-        cmocka_unit_test(test_a_failing_task),
-        cmocka_unit_test(test_a_task_that_holds_too_much_is_ended),
-        cmocka_unit_test(test_waiting_for_room),
-        cmocka_unit_test(test_loop_and_tap),
-        cmocka_unit_test(test_tap),
-        cmocka_unit_test(test_series_come_and_go),
-        cmocka_unit_test(test_tasks_come_and_go_under_load),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

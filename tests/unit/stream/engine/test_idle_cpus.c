@@ -19,8 +19,5 @@ TEST(there_is_a_processor_to_spare_when_one_idles_or_helps)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(there_is_a_processor_to_spare_when_one_idles_or_helps),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -231,7 +231,7 @@ static void run_all(struct setting how, char **ret)
     take_gathered(ret);
 }
 
-static void the_output_is_that_of_one_worker(void **state)
+TEST(the_output_is_that_of_one_worker)
 {
     char *want[TASKS_MAX], *got[TASKS_MAX];
     run_all(plain, want);
@@ -247,7 +247,7 @@ static void the_output_is_that_of_one_worker(void **state)
 }
 
 /* Half a window, one side of a join, or points of an incomplete time: stopping a task emits nothing. */
-static void what_waits_is_dropped_when_a_task_stops(void **state)
+TEST(what_waits_is_dropped_when_a_task_stops)
 {
     static const char *const waiting[] = {
         "s|window().period(20s).every(20s)|groupBy('dc')|count('v')|gather()",
@@ -277,7 +277,7 @@ static void what_waits_is_dropped_when_a_task_stops(void **state)
 }
 
 /* Stopped and started again on another number of workers, twice; the second time from a snapshot of a running task. */
-static void state_moves_between_numbers_of_workers(void **state)
+TEST(state_moves_between_numbers_of_workers)
 {
     char *want[TASKS_MAX], *got[TASKS_MAX], id[8];
     struct kap_buf snapshots[TASKS_MAX] = { 0 };
@@ -347,7 +347,7 @@ static char *look_at(struct setting how, const char *script, struct kap_buf *tra
     return ret;
 }
 
-static void traces_and_explanations_are_those_of_one_worker(void **state)
+TEST(traces_and_explanations_are_those_of_one_worker)
 {
     static const char script[] = "s|eval(lambda: \"v\" / 2.0).as('x').keep()|where(lambda: \"x\" > 1.0)|gather()";
     struct kap_buf want = { 0 };
@@ -365,7 +365,7 @@ static void traces_and_explanations_are_those_of_one_worker(void **state)
     kap_buf_done(&want);
 }
 
-static void a_failing_task_stops_at_the_same_point(void **state)
+TEST(a_failing_task_stops_at_the_same_point)
 {
     char *want[TASKS_MAX], *got[TASKS_MAX];
     for (size_t k = 0; k <= KAP_COUNT(settings); k++) {
@@ -385,7 +385,7 @@ static void a_failing_task_stops_at_the_same_point(void **state)
 }
 
 /* Of all lanes together. */
-static void a_memory_budget_ends_the_task_alone(void **state)
+TEST(a_memory_budget_ends_the_task_alone)
 {
     for (size_t k = 0; k < KAP_COUNT(settings); k++) {
         struct setting how = settings[k];
@@ -460,7 +460,7 @@ static int64_t groups_of(struct kap_engine *e, size_t task, int64_t *ret_silent)
     return most;
 }
 
-static void silent_groups_are_deleted(void **state)
+TEST(silent_groups_are_deleted)
 {
     static const char *const keeping[] = {
         "s|window().period(1h).every(1h)|mean('v')|httpOut('x')",
@@ -490,7 +490,7 @@ static void silent_groups_are_deleted(void **state)
 }
 
 /* This node takes its points in columns. */
-static void groups_with_points_are_never_deleted(void **state)
+TEST(groups_with_points_are_never_deleted)
 {
     struct kap_engine *e = make_aging(1, 48 * KAP_HOUR);
     int64_t silent;
@@ -502,7 +502,7 @@ static void groups_with_points_are_never_deleted(void **state)
     kap_engine_free(e);
 }
 
-static void a_suspension_deletes_no_groups(void **state)
+TEST(a_suspension_deletes_no_groups)
 {
     struct kap_engine *e = make_aging(1, 48 * KAP_HOUR);
     int64_t silent;
@@ -514,7 +514,7 @@ static void a_suspension_deletes_no_groups(void **state)
     kap_engine_free(e);
 }
 
-static void a_task_whose_groups_only_grow_is_reported(void **state)
+TEST(a_task_whose_groups_only_grow_is_reported)
 {
     struct kap_engine *e = make_aging(2, 0);
     int64_t silent;
@@ -538,17 +538,5 @@ int main(void)
     for (; kap_node_types[n] && n + 2 < KAP_COUNT(all_nodes); n++)
         all_nodes[n] = kap_node_types[n];
     all_nodes[n] = &gather_type;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_output_is_that_of_one_worker),
-        cmocka_unit_test(what_waits_is_dropped_when_a_task_stops),
-        cmocka_unit_test(state_moves_between_numbers_of_workers),
-        cmocka_unit_test(traces_and_explanations_are_those_of_one_worker),
-        cmocka_unit_test(a_failing_task_stops_at_the_same_point),
-        cmocka_unit_test(a_memory_budget_ends_the_task_alone),
-        cmocka_unit_test(silent_groups_are_deleted),
-        cmocka_unit_test(groups_with_points_are_never_deleted),
-        cmocka_unit_test(a_suspension_deletes_no_groups),
-        cmocka_unit_test(a_task_whose_groups_only_grow_is_reported),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

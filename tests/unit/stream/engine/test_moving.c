@@ -252,11 +252,5 @@ TEST(test_input_waits_while_a_task_is_replaced)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_task_goes_on_elsewhere),
-        cmocka_unit_test(test_a_hold_may_drop_entries_that_the_state_has),
-        cmocka_unit_test(test_a_hold_has_a_limit),
-        cmocka_unit_test(test_input_waits_while_a_task_is_replaced),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -432,15 +432,5 @@ int main(void)
     for (; kap_node_types[n] && n + 2 < KAP_COUNT(all_nodes); n++)
         all_nodes[n] = kap_node_types[n];
     all_nodes[n] = &gather_type;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(timers_fire_only_with_entries),
-        cmocka_unit_test(a_worker_asks_for_a_tick_until_it_gets_one),
-        cmocka_unit_test(timers_that_are_long_overdue_fire_once),
-        cmocka_unit_test(the_end_of_the_order_returns_to_the_local_clock),
-        cmocka_unit_test(the_output_is_the_same_however_ticks_are_placed),
-        cmocka_unit_test(a_task_with_the_state_of_another_member_has_its_output),
-        cmocka_unit_test(a_task_that_begins_alone_gets_the_missed_entries_that_were_held),
-        cmocka_unit_test(stats_report_the_intervals_since_the_checkpoint_if_the_input_log_is_complete),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -8,11 +8,10 @@
 #include "stream/runtime/rig.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
 
 static struct kap_registry script_registry = { .nodes = kap_node_types };
 

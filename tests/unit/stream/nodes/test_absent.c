@@ -19,7 +19,7 @@ static void answer(struct kap_rig *rig, const char *node, int64_t stop_s, const 
     assert_string_equal(out.n ? out.p + before : "", added);
 }
 
-static void an_absent_series_gets_the_value_in_its_own_types(void **state)
+TEST(an_absent_series_gets_the_value_in_its_own_types)
 {
     struct kap_rig *rig = script_rig(QUERY("*") ".groupBy('h').fillAbsent(0)|log()");
     answer(rig, "query1", 10, NULL, "");
@@ -31,7 +31,7 @@ static void an_absent_series_gets_the_value_in_its_own_types(void **state)
     kap_rig_free(rig);
 }
 
-static void a_query_without_tags_needs_no_earlier_response(void **state)
+TEST(a_query_without_tags_needs_no_earlier_response)
 {
     struct kap_rig *rig = script_rig(QUERY("count(a), COUNT(b), sum(a) AS s") ".fillAbsent(0.0)|log()");
     answer(rig, "query1", 20, NULL,
@@ -44,7 +44,7 @@ static void a_query_without_tags_needs_no_earlier_response(void **state)
     kap_rig_free(rig);
 }
 
-static void a_series_survives_a_restart_and_is_forgotten_after_a_day(void **state)
+TEST(a_series_survives_a_restart_and_is_forgotten_after_a_day)
 {
     static const char script[] = QUERY("v") ".groupBy('h').fillAbsent('empty')|log()";
     KAP_AUTO_BUF struct kap_buf saved = { 0 };
@@ -65,7 +65,7 @@ static void a_series_survives_a_restart_and_is_forgotten_after_a_day(void **stat
     kap_rig_free(rig);
 }
 
-static void the_configuration_applies_to_counts_for_alerts(void **state)
+TEST(the_configuration_applies_to_counts_for_alerts)
 {
     static const char *const others[] = {
         QUERY("mean(v)") RULE,
@@ -92,11 +92,5 @@ static void the_configuration_applies_to_counts_for_alerts(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_absent_series_gets_the_value_in_its_own_types),
-        cmocka_unit_test(a_query_without_tags_needs_no_earlier_response),
-        cmocka_unit_test(a_series_survives_a_restart_and_is_forgotten_after_a_day),
-        cmocka_unit_test(the_configuration_applies_to_counts_for_alerts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

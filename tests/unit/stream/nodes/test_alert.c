@@ -8,12 +8,11 @@
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
+#include "test.h"
 
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
-#include <cmocka.h>
 
 static const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
 
@@ -157,7 +156,7 @@ static void one(const char *script, const char *values, const char *events)
     world_close(&w);
 }
 
-static void levels(void **state)
+TEST(levels)
 {
     one("stream|from()|alert().topic('x').info(lambda: \"v\" > 10.0).warn(lambda: \"v\" > 20.0).crit(lambda: \"v\" > "
         "30.0)",
@@ -165,7 +164,7 @@ static void levels(void **state)
         "INFO OK 2 0\nWARNING INFO 3 1\nCRITICAL WARNING 5 3\nWARNING CRITICAL 6 4\nOK WARNING 7 5\n");
 }
 
-static void points_without_the_fields_of_the_conditions(void **state)
+TEST(points_without_the_fields_of_the_conditions)
 {
 #define RULE "stream|from()|alert().topic('x').warn(lambda: \"a\" > 1.0).crit(lambda: \"b\" > 1.0).stateChangesOnly()"
     one(RULE ".keepLevelOnError()", "c=1 b=2 c=1 b=\"text\" b=2 b=0", "CRITICAL OK 2 0\nOK CRITICAL 6 4\n");
@@ -186,7 +185,7 @@ static void points_without_the_fields_of_the_conditions(void **state)
 #undef RULE
 }
 
-static void batches_without_the_fields_of_the_conditions(void **state)
+TEST(batches_without_the_fields_of_the_conditions)
 {
 #define RULE \
     "stream|from()|window().periodCount(2).everyCount(2)|alert().topic('x').crit(lambda: \"v\" > " \
@@ -196,7 +195,7 @@ static void batches_without_the_fields_of_the_conditions(void **state)
 #undef RULE
 }
 
-static void levels_gaps(void **state)
+TEST(levels_gaps)
 {
     struct world w;
     world_open(&w);
@@ -216,7 +215,7 @@ static void levels_gaps(void **state)
     world_close(&w);
 }
 
-static void resets(void **state)
+TEST(resets)
 {
     one("stream|from()|alert().id('x').topic('x').info(lambda: \"v\" > 60.0).infoReset(lambda: \"v\" < 50.0)"
         ".warn(lambda: \"v\" > 70.0).warnReset(lambda: \"v\" < 60.0).crit(lambda: \"v\" > 80.0).critReset(lambda: "
@@ -229,7 +228,7 @@ static void resets(void **state)
         "11 8 _ 5 4 8", "CRITICAL OK 1 0\nOK CRITICAL 5 4\n");
 }
 
-static void state_changes(void **state)
+TEST(state_changes)
 {
     one("stream|from()|alert().id('x').topic('x').warn(lambda: \"v\" > 1.0).crit(lambda: \"v\" > "
         "2.0).stateChangesOnly()",
@@ -252,7 +251,7 @@ static void state_changes(void **state)
 }
 
 /* Data times ahead of the clock, and late data. */
-static void odd_times(void **state)
+TEST(odd_times)
 {
     struct world w;
     world_open(&w);
@@ -267,7 +266,7 @@ static void odd_times(void **state)
     world_close(&w);
 }
 
-static void flapping(void **state)
+TEST(flapping)
 {
     one("stream|from()|alert().id('x').topic('x').crit(lambda: \"v\" > 1.0).history(5).flapping(0.25, 0.5)",
         "0 2 0 2 0 2 2 2 2 2 0 0", "CRITICAL OK 2 0\nOK CRITICAL 3 1\nCRITICAL OK 10 8\nOK CRITICAL 11 9\n");
@@ -279,7 +278,7 @@ static void flapping(void **state)
 
 /* Replicas may see a change at different data times. There are no events during flapping. After it there is one if the
  * level differs from that of the latest event, so each event of such a series reports a change. */
-static void events_after_flapping_report_changes(void **state)
+TEST(events_after_flapping_report_changes)
 {
     struct world w;
     world_open(&w);
@@ -296,7 +295,7 @@ static void events_after_flapping_report_changes(void **state)
 }
 
 /* When the level is stable after flapping, the latest event has that level. */
-static void the_level_after_flapping_is_sent(void **state)
+TEST(the_level_after_flapping_is_sent)
 {
     one("stream|from()|alert().id('x').topic('x').crit(lambda: \"v\" > 1.0).history(5).flapping(0.25, "
         "0.5).stateChangesOnly()",
@@ -306,14 +305,14 @@ static void the_level_after_flapping_is_sent(void **state)
         "0 2 0 2 0 2 0 0 0 0 0 0", "CRITICAL OK 2 0\nOK CRITICAL 3 1\n");
 }
 
-static void no_recoveries(void **state)
+TEST(no_recoveries)
 {
     one("stream|from()|alert().id('x').topic('x').warn(lambda: \"v\" > 1.0).crit(lambda: \"v\" > 2.0).noRecoveries()",
         "3 2 0 0 2", "CRITICAL OK 1 0\nWARNING CRITICAL 2 1\nWARNING WARNING 5 0\n");
 }
 
 /* The topic has the recovery, so the next incident is sent after a restart of the task. */
-static void unsent_recoveries_count(void **state)
+TEST(unsent_recoveries_count)
 {
     static const char script[] = "stream|from()|alert().id('x').topic('x').crit(lambda: \"v\" > 2.0).noRecoveries()"
                                  ".stateChangesOnly()";
@@ -329,7 +328,7 @@ static void unsent_recoveries_count(void **state)
 }
 
 /* The host is down from the start. After the first minute neither the failure nor the recovery may be sent. */
-static void deadman_with_hours(void **state)
+TEST(deadman_with_hours)
 {
     struct world w;
     world_open(&w);
@@ -369,7 +368,7 @@ static void assert_warning(const char *property, const char *expected)
     kap_tick_script_free(s);
 }
 
-static void names_that_do_not_exist_are_reported(void **state)
+TEST(names_that_do_not_exist_are_reported)
 {
     assert_warning("", "");
     assert_warning(
@@ -388,7 +387,7 @@ static void names_that_do_not_exist_are_reported(void **state)
         "");
 }
 
-static void batches(void **state)
+TEST(batches)
 {
     one("stream|from()|window().periodCount(3).everyCount(3)|alert().id('x').topic('x').warn(lambda: \"v\" > 10.0)"
         ".crit(lambda: \"v\" > 20.0).all()",
@@ -410,7 +409,7 @@ static void batches(void **state)
     world_close(&w);
 }
 
-static void defaults(void **state)
+TEST(defaults)
 {
     struct world w;
     world_open(&w);
@@ -439,7 +438,7 @@ static void defaults(void **state)
 }
 
 /* The same point twice is two events; each carries its number. */
-static void equal_events_are_counted(void **state)
+TEST(equal_events_are_counted)
 {
     struct world w;
     world_open(&w);
@@ -456,7 +455,7 @@ static void equal_events_are_counted(void **state)
     world_close(&w);
 }
 
-static void output_data(void **state)
+TEST(output_data)
 {
     struct world w;
     world_open(&w);
@@ -481,7 +480,7 @@ static void output_data(void **state)
     world_close(&w);
 }
 
-static void inhibition(void **state)
+TEST(inhibition)
 {
     struct world w;
     world_open(&w);
@@ -507,7 +506,7 @@ static void inhibition(void **state)
 }
 
 /* persisted_state: a restarted task continues with the level of the topic, and with the time of its event. */
-static void restored_state(void **state)
+TEST(restored_state)
 {
     struct world w;
     world_open(&w);
@@ -526,7 +525,7 @@ static void restored_state(void **state)
 }
 
 /* The alert has ended and begun again after the snapshot, and the topic has only its first event. */
-static void duration_after_an_old_snapshot(void **state)
+TEST(duration_after_an_old_snapshot)
 {
     static const char script[] = "stream|from()|alert().id('x').crit(lambda: \"v\" > 2.0).topic('t')";
     KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
@@ -572,7 +571,7 @@ static void after_a_snapshot_that_differs(bool lost, const char *values, const c
     world_close(&w);
 }
 
-static void receivers_get_the_level_if_a_snapshot_differs_from_the_topic(void **state)
+TEST(receivers_get_the_level_if_a_snapshot_differs_from_the_topic)
 {
     after_a_snapshot_that_differs(false, "3 1", "OK CRITICAL 4 2\n");
     after_a_snapshot_that_differs(true, "1 1", "OK CRITICAL 3 0\n");
@@ -595,7 +594,7 @@ static void after_lost_state(const char *nodes, const char *values, const char *
     world_close(&w);
 }
 
-static void no_recovery_before_it_is_known(void **state)
+TEST(no_recovery_before_it_is_known)
 {
     static const char duration[] = "stateDuration(lambda: \"v\" > 0)|alert().crit(lambda: \"state_duration\" >= 3)";
     after_lost_state(duration, "1 1 0", "OK CRITICAL 8 4\n");
@@ -613,7 +612,7 @@ static void no_recovery_before_it_is_known(void **state)
 }
 
 /* The count is certain, but a very high one would have the same level if it were even. */
-static void a_periodic_condition_on_a_count_continues_from_a_snapshot(void **state)
+TEST(a_periodic_condition_on_a_count_continues_from_a_snapshot)
 {
     static const char script[] = "stream|from()|stateCount(lambda: TRUE)|alert().id('x').stateChangesOnly().topic('t')"
                                  ".crit(lambda: \"state_count\" % 2 == 0)";
@@ -672,7 +671,7 @@ static void after_changed_window(const char *before, const char *first, const ch
     world_close(&w);
 }
 
-static void a_changed_window_changes_no_level_until_it_is_full(void **state)
+TEST(a_changed_window_changes_no_level_until_it_is_full)
 {
     after_changed_window("1 1 1 1 1", "0", "0 1 1 1 0 0 0", "OK CRITICAL 13 12\n");
     after_changed_window("1 1 1 1 1", "0", "0 0 0 0", "OK CRITICAL 10 9\n");
@@ -680,7 +679,7 @@ static void a_changed_window_changes_no_level_until_it_is_full(void **state)
     after_changed_window("0 0 0 0 0", "1", "1 1 1 1", "CRITICAL OK 10 0\n");
 }
 
-static void a_changed_count_changes_no_level_until_the_window_is_full(void **state)
+TEST(a_changed_count_changes_no_level_until_the_window_is_full)
 {
     static const char *const cases[][3] = { { "1 1 1 1 1", "0 1 1 1 0 0 0", "OK CRITICAL 12 11\n" },
                                             { "0 0 0 0 0", "1 0 0 0 0 1 1", "CRITICAL OK 12 0\n" } };
@@ -707,7 +706,7 @@ static void a_changed_count_changes_no_level_until_the_window_is_full(void **sta
     }
 }
 
-static void a_new_window_only_keeps_older_alerts_open(void **state)
+TEST(a_new_window_only_keeps_older_alerts_open)
 {
     struct world w;
     world_open(&w);
@@ -722,7 +721,7 @@ static void a_new_window_only_keeps_older_alerts_open(void **state)
 }
 
 /* Each ID has its own state, whether the topic has the events of the other one or not. */
-static void groups_share_an_id(void **state)
+TEST(groups_share_an_id)
 {
     for (int slow = 0; slow <= 1; slow++) {
         struct world w;
@@ -743,7 +742,7 @@ static void groups_share_an_id(void **state)
 }
 
 /* The ID of the script contains more than the tags of groupBy(). */
-static void event_ids_of_a_group_have_separate_states(void **state)
+TEST(event_ids_of_a_group_have_separate_states)
 {
     struct world w;
     world_open(&w);
@@ -767,7 +766,7 @@ static void event_ids_of_a_group_have_separate_states(void **state)
 }
 
 /* The ID contains the kind of the problem: each problem and its end are sent. */
-static void problems_with_abandoned_event_ids_end(void **state)
+TEST(problems_with_abandoned_event_ids_end)
 {
     struct world w;
     world_open(&w);
@@ -793,7 +792,7 @@ static void problems_with_abandoned_event_ids_end(void **state)
 }
 
 /* More IDs than states that are kept after a recovery, and the topic gets their events late. */
-static void many_event_ids_of_a_group(void **state)
+TEST(many_event_ids_of_a_group)
 {
     enum { HOSTS = 3000 };
     struct world w;
@@ -818,7 +817,7 @@ static void many_event_ids_of_a_group(void **state)
 }
 
 /* A task gets its first handler, which is sent the recovery with the previous level. */
-static void new_handlers_get_the_previous_level(void **state)
+TEST(new_handlers_get_the_previous_level)
 {
     struct world w;
     world_open(&w);
@@ -832,7 +831,7 @@ static void new_handlers_get_the_previous_level(void **state)
     world_close(&w);
 }
 
-static void handlers_and_topic_get_the_event(void **state)
+TEST(handlers_and_topic_get_the_event)
 {
     struct world w;
     world_open(&w);
@@ -846,7 +845,7 @@ static void handlers_and_topic_get_the_event(void **state)
 }
 
 /* Here we differ from the reference on purpose: there, such a template ends the task. */
-static void failing_templates_omit_their_text(void **state)
+TEST(failing_templates_omit_their_text)
 {
     struct world w;
     world_open(&w);
@@ -867,7 +866,7 @@ static void failing_templates_omit_their_text(void **state)
     world_close(&w);
 }
 
-static void bad_definitions(void **state)
+TEST(bad_definitions)
 {
     static const struct {
         const char *alert, *message;
@@ -909,7 +908,7 @@ static void bad_definitions(void **state)
     world_close(&w);
 }
 
-static void a_replica_that_lags_has_the_same_flapping_history(void **state)
+TEST(a_replica_that_lags_has_the_same_flapping_history)
 {
     static const char script[] =
         "stream|from()|alert().crit(lambda: \"v\" > 0).flapping(0.2, 0.4).history(8).topic('t')";
@@ -932,43 +931,5 @@ static void a_replica_that_lags_has_the_same_flapping_history(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(levels),
-        cmocka_unit_test(levels_gaps),
-        cmocka_unit_test(points_without_the_fields_of_the_conditions),
-        cmocka_unit_test(batches_without_the_fields_of_the_conditions),
-        cmocka_unit_test(resets),
-        cmocka_unit_test(state_changes),
-        cmocka_unit_test(odd_times),
-        cmocka_unit_test(flapping),
-        cmocka_unit_test(events_after_flapping_report_changes),
-        cmocka_unit_test(the_level_after_flapping_is_sent),
-        cmocka_unit_test(no_recoveries),
-        cmocka_unit_test(unsent_recoveries_count),
-        cmocka_unit_test(deadman_with_hours),
-        cmocka_unit_test(names_that_do_not_exist_are_reported),
-        cmocka_unit_test(batches),
-        cmocka_unit_test(defaults),
-        cmocka_unit_test(equal_events_are_counted),
-        cmocka_unit_test(output_data),
-        cmocka_unit_test(inhibition),
-        cmocka_unit_test(restored_state),
-        cmocka_unit_test(duration_after_an_old_snapshot),
-        cmocka_unit_test(receivers_get_the_level_if_a_snapshot_differs_from_the_topic),
-        cmocka_unit_test(no_recovery_before_it_is_known),
-        cmocka_unit_test(a_periodic_condition_on_a_count_continues_from_a_snapshot),
-        cmocka_unit_test(a_changed_window_changes_no_level_until_it_is_full),
-        cmocka_unit_test(a_changed_count_changes_no_level_until_the_window_is_full),
-        cmocka_unit_test(a_new_window_only_keeps_older_alerts_open),
-        cmocka_unit_test(groups_share_an_id),
-        cmocka_unit_test(event_ids_of_a_group_have_separate_states),
-        cmocka_unit_test(problems_with_abandoned_event_ids_end),
-        cmocka_unit_test(many_event_ids_of_a_group),
-        cmocka_unit_test(new_handlers_get_the_previous_level),
-        cmocka_unit_test(handlers_and_topic_get_the_event),
-        cmocka_unit_test(failing_templates_omit_their_text),
-        cmocka_unit_test(bad_definitions),
-        cmocka_unit_test(a_replica_that_lags_has_the_same_flapping_history),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -140,12 +140,7 @@ TEST(a_group_that_was_alerted_and_is_well_again_costs_what_it_did_before)
 int main(void)
 {
     __sanitizer_install_malloc_and_free_hooks(on_malloc, on_free);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nodes_that_pass_points_on_allocate_nothing),
-        cmocka_unit_test(windows_allocate_for_many_points_at_once),
-        cmocka_unit_test(a_group_that_was_alerted_and_is_well_again_costs_what_it_did_before),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }
 #else
 int main(void)

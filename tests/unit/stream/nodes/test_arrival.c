@@ -105,7 +105,7 @@ static char *run(const char *script, uint64_t order)
     return ordered(&out);
 }
 
-static void the_output_does_not_depend_on_what_arrives_first(void **state)
+TEST(the_output_does_not_depend_on_what_arrives_first)
 {
     for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
         KAP_AUTO_FREE char *want = run(scripts[i], 0);
@@ -119,6 +119,5 @@ static void the_output_does_not_depend_on_what_arrives_first(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(the_output_does_not_depend_on_what_arrives_first) };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

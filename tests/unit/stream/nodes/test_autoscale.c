@@ -72,7 +72,7 @@ static const char wanted[] =
     "stream|from().groupBy('g')|swarmAutoscale().serviceNameTag('s').max(9).increaseCooldown(10s)"
     ".decreaseCooldown(5s).replicas(lambda: \"n\")";
 
-static void changes_come_out(void **state)
+TEST_WITH(changes_come_out, start, NULL)
 {
     struct kap_buf out = { 0 };
     struct kap_graph *g = graph(wanted);
@@ -90,7 +90,7 @@ static void changes_come_out(void **state)
     kap_buf_done(&out);
 }
 
-static void what_fails_is_tried_again(void **state)
+TEST_WITH(what_fails_is_tried_again, start, NULL)
 {
     struct kap_buf out = { 0 };
     struct kap_graph *g = graph("stream|from()|ec2Autoscale().groupNameTag('s').replicas(lambda: \"n\")");
@@ -106,7 +106,7 @@ static void what_fails_is_tried_again(void **state)
 }
 
 /* How long ago the last change was is in the snapshot, how many copies there are is asked again. */
-static void a_cooldown_outlives_a_restart(void **state)
+TEST_WITH(a_cooldown_outlives_a_restart, start, NULL)
 {
     struct kap_buf out = { 0 };
     KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
@@ -129,7 +129,7 @@ static void a_cooldown_outlives_a_restart(void **state)
     kap_buf_done(&out);
 }
 
-static void one_member_does_it(void **state)
+TEST_WITH(one_member_does_it, start, NULL)
 {
     struct kap_buf out = { 0 };
     struct kap_graph *g = graph("stream|from()|k8sAutoscale().resourceName('web').currentField('now')"
@@ -155,11 +155,5 @@ static void one_member_does_it(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(changes_come_out, start),
-        cmocka_unit_test_setup(what_fails_is_tried_again, start),
-        cmocka_unit_test_setup(a_cooldown_outlives_a_restart, start),
-        cmocka_unit_test_setup(one_member_does_it, start),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -3,7 +3,7 @@
 
 #define MS INT64_C(1000000)
 
-static void an_idle_group_gets_a_barrier(void **state)
+TEST(an_idle_group_gets_a_barrier)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("stream|from().groupBy('g')|barrier().idle(300ms)|log()");
@@ -21,7 +21,7 @@ static void an_idle_group_gets_a_barrier(void **state)
     kap_rig_free(rig);
 }
 
-static void periods_are_the_same_instants_everywhere(void **state)
+TEST(periods_are_the_same_instants_everywhere)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("stream|from().groupBy('g')|barrier().period(700ms)|log()");
@@ -40,7 +40,7 @@ static void periods_are_the_same_instants_everywhere(void **state)
     kap_rig_free(rig);
 }
 
-static void groups_that_are_deleted_leave_nothing(void **state)
+TEST(groups_that_are_deleted_leave_nothing)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig(
@@ -76,7 +76,7 @@ static struct kap_rig *two_ends(const char *tail, const char *node, struct kap_b
 }
 
 /* What one side has left at its end still meets the other's; a group is gone when both have ended it. */
-static void a_join_keeps_a_group_for_the_other_side(void **state)
+TEST(a_join_keeps_a_group_for_the_other_side)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     static const char script[] = "a|window().period(1ms).every(1ms)|mean('v')|join(b|window().period(1ms).every(1ms)|"
@@ -92,7 +92,7 @@ static void a_join_keeps_a_group_for_the_other_side(void **state)
     kap_rig_free(rig);
 }
 
-static void a_join_may_end_a_group_with_either_side(void **state)
+TEST(a_join_may_end_a_group_with_either_side)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = two_ends("a|join(b).as('x', 'y').fill(0.0).deleteAll(TRUE)|log()", "join6", &out);
@@ -103,7 +103,7 @@ static void a_join_may_end_a_group_with_either_side(void **state)
     kap_rig_free(rig);
 }
 
-static void a_union_ends_a_group_in_its_turn(void **state)
+TEST(a_union_ends_a_group_in_its_turn)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = two_ends("a|union(b)|log()", "union6", &out);
@@ -120,7 +120,7 @@ static void a_union_ends_a_group_in_its_turn(void **state)
     kap_rig_free(rig);
 }
 
-static void flatten_lets_go_with_a_barrier(void **state)
+TEST(flatten_lets_go_with_a_barrier)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("stream|from().groupBy('g')|barrier().idle(10ms)|flatten().on('h')|log()");
@@ -131,7 +131,7 @@ static void flatten_lets_go_with_a_barrier(void **state)
     kap_rig_free(rig);
 }
 
-static void stats_report_of_nothing(void **state)
+TEST(stats_report_of_nothing)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("stream|from().groupBy('g')|deadman(0.0, 100ms)");
@@ -145,7 +145,7 @@ static void stats_report_of_nothing(void **state)
     kap_rig_free(rig);
 }
 
-static void stats_report_what_a_node_emitted(void **state)
+TEST(stats_report_what_a_node_emitted)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("var s = stream|from().groupBy('g')\ns|stats(100ms)|log()");
@@ -160,7 +160,7 @@ static void stats_report_what_a_node_emitted(void **state)
 
 /* After a restart, groups whose data ended meanwhile are reported with 0, and a rate begins with the first full
  * interval. */
-static void stats_remember_groups_over_a_restart(void **state)
+TEST(stats_remember_groups_over_a_restart)
 {
     static const char script[] =
         "var s = stream|from().groupBy('g')\ns|stats(100ms)|derivative('emitted').unit(100ms)|log()";
@@ -186,7 +186,7 @@ static void stats_remember_groups_over_a_restart(void **state)
     kap_rig_free(rig);
 }
 
-static void bad_properties_are_refused(void **state)
+TEST(bad_properties_are_refused)
 {
     assert_refused("stream|from()|barrier()", "idle must be greater than zero");
     assert_refused("stream|from()|barrier().idle(1s).period(1s)", "cannot specify both idle and period");
@@ -210,7 +210,7 @@ static void assert_at(const char *script, const char *lines, int64_t seconds, co
 }
 
 /* Below, there is no group that the barrier is for: no window may begin for it. */
-static void a_barrier_ends_where_groups_change(void **state)
+TEST(a_barrier_ends_where_groups_change)
 {
     static const char *const changes[] = {
         "groupBy('d')",
@@ -230,20 +230,20 @@ static void a_barrier_ends_where_groups_change(void **state)
               "m,h=a,d=x v=1 1" S "\n", 10, "count7", "point m h=a {h=a} {count=1i} 10" S "\n");
 }
 
-static void a_barrier_is_shifted_with_the_points(void **state)
+TEST(a_barrier_is_shifted_with_the_points)
 {
     assert_at("stream|from()|barrier().period(10s)|shift(-5s)|window().period(10s).every(10s).align()|count('v')|log()",
               "m v=1 6" S "\nm v=1 9" S "\n", 20, "count5", "point m nil {} {count=2i} 10" S "\n");
 }
 
-static void points_of_one_time_end_with_a_barrier(void **state)
+TEST(points_of_one_time_end_with_a_barrier)
 {
     assert_at("stream|from()|barrier().idle(5s)|sum('v')|log()", "m,h=a v=1 1" S "\nm,h=b v=2 1" S "\n", 7, "sum3",
               "point m nil {} {sum=3} 1" S "\nbarrier nil 6" S "\n");
 }
 
 /* The window below it must not close before the other side's points have come through. */
-static void a_join_passes_a_barrier_on_when_both_sides_are_there(void **state)
+TEST(a_join_passes_a_barrier_on_when_both_sides_are_there)
 {
     static const char sides[] =
         "var a = stream|from().measurement('a').groupBy('h')|barrier().period(10s)\n"
@@ -254,7 +254,7 @@ static void a_join_passes_a_barrier_on_when_both_sides_are_there(void **state)
 }
 
 /* The other side's end comes to its turn only with the data after it. */
-static void a_group_that_ended_on_both_sides_of_a_union_begins_anew(void **state)
+TEST(a_group_that_ended_on_both_sides_of_a_union_begins_anew)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig(
@@ -271,7 +271,7 @@ static void a_group_that_ended_on_both_sides_of_a_union_begins_anew(void **state
                                "\npoint a g=1 {g=1} {state_count=2i,v=1} 30" S "\n");
 }
 
-static void a_join_on_tags_fills_in_when_only_barriers_report_of_time(void **state)
+TEST(a_join_on_tags_fills_in_when_only_barriers_report_of_time)
 {
     assert_at("var a = stream|from().measurement('a').groupBy('d')\n"
               "var f = stream|from().measurement('f').groupBy('d', 'h')|barrier().idle(10s)\n"
@@ -283,24 +283,5 @@ static void a_join_on_tags_fills_in_when_only_barriers_report_of_time(void **sta
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_idle_group_gets_a_barrier),
-        cmocka_unit_test(periods_are_the_same_instants_everywhere),
-        cmocka_unit_test(groups_that_are_deleted_leave_nothing),
-        cmocka_unit_test(a_join_keeps_a_group_for_the_other_side),
-        cmocka_unit_test(a_join_may_end_a_group_with_either_side),
-        cmocka_unit_test(a_union_ends_a_group_in_its_turn),
-        cmocka_unit_test(flatten_lets_go_with_a_barrier),
-        cmocka_unit_test(stats_report_of_nothing),
-        cmocka_unit_test(stats_report_what_a_node_emitted),
-        cmocka_unit_test(stats_remember_groups_over_a_restart),
-        cmocka_unit_test(bad_properties_are_refused),
-        cmocka_unit_test(a_barrier_ends_where_groups_change),
-        cmocka_unit_test(a_barrier_is_shifted_with_the_points),
-        cmocka_unit_test(points_of_one_time_end_with_a_barrier),
-        cmocka_unit_test(a_join_passes_a_barrier_on_when_both_sides_are_there),
-        cmocka_unit_test(a_group_that_ended_on_both_sides_of_a_union_begins_anew),
-        cmocka_unit_test(a_join_on_tags_fills_in_when_only_barriers_report_of_time),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

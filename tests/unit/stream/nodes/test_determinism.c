@@ -425,13 +425,13 @@ static void run_on_many(uint64_t seed, enum order order, size_t at_least)
 }
 
 /* With the alerts; but in some tasks no NaN can be looked at. */
-static void output_depends_on_the_group_alone(void **state)
+TEST(output_depends_on_the_group_alone)
 {
     for (uint64_t seed = 1; seed <= short_or_long(1, 2); seed++)
         run_on_many(seed, ANY_ORDER, (size_t)(TASKS + 3 - 2) * GROUPS);
 }
 
-static void what_follows_the_clock_does_so_alike(void **state)
+TEST(what_follows_the_clock_does_so_alike)
 {
     scripts = clocked_scripts;
     nscripts = KAP_COUNT(clocked_scripts);
@@ -466,7 +466,7 @@ static void sort_lines(struct kap_map *m)
 }
 
 /* Input in the order of time: the same for each group, in the same order. Any other: the same messages. */
-static void union_depends_on_the_order_of_time_alone(void **state)
+TEST(union_depends_on_the_order_of_time_alone)
 {
     static const unsigned workers[] = { 1, 2, 4 };
     static struct lines groups[GROUPS];
@@ -544,8 +544,5 @@ static int setup(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(output_depends_on_the_group_alone),
-                                        cmocka_unit_test(what_follows_the_clock_does_so_alike),
-                                        cmocka_unit_test(union_depends_on_the_order_of_time_alone) };
-    return cmocka_run_group_tests(tests, setup, remove_values);
+    return run_all_tests(setup, remove_values);
 }

@@ -147,13 +147,5 @@ TEST(many_points_of_one_batch_are_no_loop)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_node_is_looked_at_once),
-        cmocka_unit_test(the_end_of_a_group_gets_through),
-        cmocka_unit_test(a_renamed_group_ends_once_with_the_last_of_its_groups),
-        cmocka_unit_test(what_becomes_too_much_ends_the_task),
-        cmocka_unit_test(many_points_of_one_time_are_no_loop),
-        cmocka_unit_test(many_points_of_one_batch_are_no_loop),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

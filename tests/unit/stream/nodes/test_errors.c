@@ -48,7 +48,7 @@ static int64_t errors_of(struct kap_rig *rig, const char *node)
     return errors;
 }
 
-static void an_error_is_reported_with_its_place(void **state)
+TEST(an_error_is_reported_with_its_place)
 {
     struct lines l = { 0 };
     struct kap_rig *rig = script_rig("stream|from().groupBy('g')|eval(lambda: \"v\" + 1.0).as('x')");
@@ -61,7 +61,7 @@ static void an_error_is_reported_with_its_place(void **state)
     kap_rig_free(rig);
 }
 
-static void many_errors_are_counted_but_not_reported(void **state)
+TEST(many_errors_are_counted_but_not_reported)
 {
     struct lines l = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -85,7 +85,7 @@ static void many_errors_are_counted_but_not_reported(void **state)
     kap_rig_free(rig);
 }
 
-static void quiet_nodes_count_only(void **state)
+TEST(quiet_nodes_count_only)
 {
     struct lines l = { 0 };
     struct kap_rig *rig = script_rig("stream|from()|where(lambda: \"v\" > 1.0).quiet()");
@@ -99,10 +99,5 @@ static void quiet_nodes_count_only(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_error_is_reported_with_its_place),
-        cmocka_unit_test(many_errors_are_counted_but_not_reported),
-        cmocka_unit_test(quiet_nodes_count_only),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

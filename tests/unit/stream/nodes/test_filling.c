@@ -264,12 +264,5 @@ TEST(outputs_are_closed)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(needs_add_up_along_a_path),
-        cmocka_unit_test(some_batch_tasks_depend_on_earlier_queries),
-        cmocka_unit_test(points_are_equal_by_series_and_time),
-        cmocka_unit_test(a_filled_task_goes_on_like_one_that_ran_all_the_time),
-        cmocka_unit_test(outputs_are_closed),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

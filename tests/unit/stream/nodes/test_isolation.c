@@ -102,7 +102,7 @@ static void run(const char *head, const char *tail, bool beside, int large, stru
     kap_rig_free(rig);
 }
 
-static void groups_do_not_disturb_each_other(void **state)
+TEST(groups_do_not_disturb_each_other)
 {
     size_t said = 0;
     for (size_t h = 0; h < KAP_COUNT(heads); h++)
@@ -120,6 +120,5 @@ static void groups_do_not_disturb_each_other(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(groups_do_not_disturb_each_other) };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

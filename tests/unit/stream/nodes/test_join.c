@@ -5,7 +5,7 @@
 
 #define TWO "var a = stream|from().measurement('a').groupBy('g')\nvar b = stream|from().measurement('b').groupBy('g')\n"
 
-static void points_of_one_time_and_group_are_joined(void **state)
+TEST(points_of_one_time_and_group_are_joined)
 {
     assert_script(TWO "a|join(b).as('x', 'y')|log()",
                   "a,g=1 v=1 10\nb,g=1 v=2 10\na,g=2 v=3 10\nb,g=1 v=4 20\na,g=1 v=5 30\nb,g=1 v=6 30\n", "join4",
@@ -13,7 +13,7 @@ static void points_of_one_time_and_group_are_joined(void **state)
                   "point a g=1 {g=1} {x.v=5,y.v=6} 30\n");
 }
 
-static void what_is_missing_is_filled_with_its_own_names_and_types(void **state)
+TEST(what_is_missing_is_filled_with_its_own_names_and_types)
 {
     assert_script(TWO "a|join(b).as('x', 'y').fill(1.0).delimiter('#')|log()",
                   "a,g=1 v=1 10\nb,g=1 w=2i 20\na,g=1 v=3 30\n", "join4",
@@ -39,7 +39,7 @@ static void what_is_missing_is_filled_with_its_own_names_and_types(void **state)
 }
 
 /* A side that is silent since a restart is still known. */
-static void a_snapshot_has_the_columns_of_a_side(void **state)
+TEST(a_snapshot_has_the_columns_of_a_side)
 {
     static const char *const script = TWO "a|join(b).as('x', 'y').fill(0)|log()";
     KAP_AUTO_BUF struct kap_buf out = { 0 }, saved = { 0 };
@@ -98,7 +98,7 @@ static const char numbers_beside_stays[] =
     "0100000067010000000100000067010000003223000000040200000000000000840300000000000009e80300000000000009000000000000"
     "0000";
 
-static void an_earlier_snapshot_has_the_columns_too(void **state)
+TEST(an_earlier_snapshot_has_the_columns_too)
 {
     KAP_AUTO_BUF struct kap_buf saved = { 0 };
     for (const char *p = numbers_beside_stays; *p; p += 2) {
@@ -112,7 +112,7 @@ static void an_earlier_snapshot_has_the_columns_too(void **state)
 }
 
 /* Members of earlier releases take the state over in an upgrade: they expect rounded times, and enum kap_stay alone. */
-static void the_state_of_a_group_suits_earlier_releases(void **state)
+TEST(the_state_of_a_group_suits_earlier_releases)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
@@ -138,7 +138,7 @@ static void the_state_of_a_group_suits_earlier_releases(void **state)
 }
 
 /* One list of columns for each group that differs, not for each that there was; all are in the snapshot. */
-static void columns_take_as_much_memory_as_there_are(void **state)
+TEST(columns_take_as_much_memory_as_there_are)
 {
     enum { FIELDS = 400, GROUPS = 100 };
     static const char script[] = TWO "a|join(b).as('x', 'y').fill(0)|log()";
@@ -162,7 +162,7 @@ static void columns_take_as_much_memory_as_there_are(void **state)
 }
 
 /* Only what goes because nothing comes is worth an error. */
-static void what_has_no_partner_at_the_end_is_no_error(void **state)
+TEST(what_has_no_partner_at_the_end_is_no_error)
 {
     struct kap_rig *rig = script_rig(TWO "a|join(b).as('x', 'y')|log()");
     script_write(rig, "a v=1 10\nb v=2 10\na v=3 20\n");
@@ -171,20 +171,20 @@ static void what_has_no_partner_at_the_end_is_no_error(void **state)
     kap_rig_free(rig);
 }
 
-static void the_delimiter_may_be_empty(void **state)
+TEST(the_delimiter_may_be_empty)
 {
     assert_script(TWO "a|join(b).as('x', 'y').delimiter('')|log()", "a v=1 10\nb v=2 10\na v=3 20\n", "join4",
                   "point a g= {g=} {xv=1,yv=2} 10\n");
 }
 
-static void equal_times_pair_up_in_order(void **state)
+TEST(equal_times_pair_up_in_order)
 {
     assert_script(TWO "a|join(b).as('x', 'y')|log()", "a v=1 10\na v=2 10\na v=3 10\nb v=4 10\nb v=5 10\n", "join4",
                   "point a g= {g=} {x.v=1,y.v=4} 10\n"
                   "point a g= {g=} {x.v=2,y.v=5} 10\n");
 }
 
-static void tolerance_rounds_and_late_sides_still_match(void **state)
+TEST(tolerance_rounds_and_late_sides_still_match)
 {
     assert_script(TWO "a|join(b).as('x', 'y').tolerance(1u)|log()",
                   "a v=1 900\na v=2 2100\nb v=3 1400\nb v=4 1900\nb v=5 5000\na v=6 5499\n", "join4",
@@ -194,7 +194,7 @@ static void tolerance_rounds_and_late_sides_still_match(void **state)
 }
 
 /* Each time follows one that rounds to a neighbouring multiple, or to the same. */
-static void halves_of_the_tolerance_round_to_the_later_time(void **state)
+TEST(halves_of_the_tolerance_round_to_the_later_time)
 {
     assert_script(TWO "a|join(b).as('x', 'y').tolerance(1u)|log()",
                   "a v=1 500\nb v=2 1499\na v=3 1500\nb v=4 1500\na v=5 1499\nb v=6 500\n", "join4",
@@ -203,7 +203,7 @@ static void halves_of_the_tolerance_round_to_the_later_time(void **state)
                   "point a g= {g=} {x.v=5,y.v=6} 1000\n");
 }
 
-static void points_within_the_tolerance_meet_wherever_it_begins(void **state)
+TEST(points_within_the_tolerance_meet_wherever_it_begins)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, want = { 0 };
     for (int i = 0; i < 10; i++) {
@@ -227,7 +227,7 @@ static void points_within_the_tolerance_meet_wherever_it_begins(void **state)
 }
 
 /* Points at equal intervals are joined with those of their own time only, and no later than without a tolerance. */
-static void a_tolerance_changes_nothing_for_points_on_its_multiples(void **state)
+TEST(a_tolerance_changes_nothing_for_points_on_its_multiples)
 {
     assert_live(TWO "a|join(b).as('x', 'y').tolerance(10u).fill(0.0)|log()",
                 "a v=1 10000\nb v=2 20000\na v=3 30000\nb v=4 30000\n", "join4",
@@ -235,7 +235,7 @@ static void a_tolerance_changes_nothing_for_points_on_its_multiples(void **state
                 "point a g= {g=} {x.v=3,y.v=4} 30000\n");
 }
 
-static void batches_are_joined_within_the_tolerance(void **state)
+TEST(batches_are_joined_within_the_tolerance)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
@@ -253,7 +253,7 @@ static void batches_are_joined_within_the_tolerance(void **state)
 }
 
 /* Several coarse points of one time: the first one is joined, on whichever side points arrive first. */
-static void on_gives_the_same_rows_in_any_order(void **state)
+TEST(on_gives_the_same_rows_in_any_order)
 {
     static const char *const script = "var a = stream|from().measurement('a').groupBy('b')\n"
                                       "var f = stream|from().measurement('f').groupBy('b', 'f')\n"
@@ -270,7 +270,7 @@ static void on_gives_the_same_rows_in_any_order(void **state)
     }
 }
 
-static void a_new_name_is_that_of_the_group(void **state)
+TEST(a_new_name_is_that_of_the_group)
 {
     assert_script("var a = stream|from().measurement('a').groupByMeasurement()\n"
                   "a|join(a|where(lambda: TRUE)).as('x', 'y').streamName('u')|log()",
@@ -283,7 +283,7 @@ static void a_new_name_is_that_of_the_group(void **state)
                   "point u u\ng=1 {g=1} {state_count=3i,v=3} 30\n");
 }
 
-static void on_joins_the_coarse_with_the_fine(void **state)
+TEST(on_joins_the_coarse_with_the_fine)
 {
     static const char *const script = "var a = stream|from().measurement('a').groupBy('b')\n"
                                       "var f = stream|from().measurement('f').groupBy('b', 'f')\n"
@@ -298,7 +298,7 @@ static void on_joins_the_coarse_with_the_fine(void **state)
 }
 
 /* Two coarser sides and a finer one: whatever comes first, and also when one is far behind. */
-static void on_joins_three_sides_in_any_order(void **state)
+TEST(on_joins_three_sides_in_any_order)
 {
     static const char script[] = "var a = stream|from().measurement('a').groupBy('b')\n"
                                  "var c = stream|from().measurement('c').groupBy('b')\n"
@@ -322,7 +322,7 @@ static void on_joins_three_sides_in_any_order(void **state)
     }
 }
 
-static void on_takes_late_points_in_their_place(void **state)
+TEST(on_takes_late_points_in_their_place)
 {
     assert_script("var a = stream|from().measurement('a').groupBy('b')\n"
                   "var f = stream|from().measurement('f').groupBy('b', 'f')\na|join(f).as('a', 'f').on('b')|log()",
@@ -331,7 +331,7 @@ static void on_takes_late_points_in_their_place(void **state)
 }
 
 /* SELECT .. ORDER BY time DESC */
-static void batches_may_begin_with_the_newest(void **state)
+TEST(batches_may_begin_with_the_newest)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
@@ -346,7 +346,7 @@ static void batches_may_begin_with_the_newest(void **state)
                                "  point m nil {} {x.v=3,y.v=6} 30\nend\n");
 }
 
-static void batches_are_joined_point_by_point(void **state)
+TEST(batches_are_joined_point_by_point)
 {
     static const char *const script = "var a = stream|from().measurement('a')|window().period(10u).every(10u).align()\n"
                                       "var b = stream|from().measurement('b')|window().period(10u).every(10u).align()\n"
@@ -361,7 +361,7 @@ static void batches_are_joined_point_by_point(void **state)
                   "end\n");
 }
 
-static void a_barrier_lets_the_other_side_go(void **state)
+TEST(a_barrier_lets_the_other_side_go)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("var a = stream|from().measurement('a')\nvar b = stream|from().measurement('b')\n"
@@ -376,7 +376,7 @@ static void a_barrier_lets_the_other_side_go(void **state)
     kap_rig_free(rig);
 }
 
-static void memory_comes_back(void **state)
+TEST(memory_comes_back)
 {
     struct kap_rig *rig = script_rig(TWO "a|join(b).as('x', 'y')|log()");
     script_write(rig, "a,g=1 v=1 1\nb,g=1 v=1 1\n");
@@ -391,7 +391,7 @@ static void memory_comes_back(void **state)
     kap_rig_free(rig);
 }
 
-static void bad_properties_are_refused(void **state)
+TEST(bad_properties_are_refused)
 {
     assert_refused(TWO "a|join(b)", "a call to join.as() is required to specify the output stream prefixes.");
     assert_refused(TWO "a|join(b).as('x')",
@@ -406,31 +406,5 @@ static void bad_properties_are_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(points_of_one_time_and_group_are_joined),
-        cmocka_unit_test(what_is_missing_is_filled_with_its_own_names_and_types),
-        cmocka_unit_test(a_snapshot_has_the_columns_of_a_side),
-        cmocka_unit_test(an_earlier_snapshot_has_the_columns_too),
-        cmocka_unit_test(the_state_of_a_group_suits_earlier_releases),
-        cmocka_unit_test(columns_take_as_much_memory_as_there_are),
-        cmocka_unit_test(what_has_no_partner_at_the_end_is_no_error),
-        cmocka_unit_test(the_delimiter_may_be_empty),
-        cmocka_unit_test(equal_times_pair_up_in_order),
-        cmocka_unit_test(tolerance_rounds_and_late_sides_still_match),
-        cmocka_unit_test(halves_of_the_tolerance_round_to_the_later_time),
-        cmocka_unit_test(points_within_the_tolerance_meet_wherever_it_begins),
-        cmocka_unit_test(a_tolerance_changes_nothing_for_points_on_its_multiples),
-        cmocka_unit_test(batches_are_joined_within_the_tolerance),
-        cmocka_unit_test(on_gives_the_same_rows_in_any_order),
-        cmocka_unit_test(a_new_name_is_that_of_the_group),
-        cmocka_unit_test(on_joins_the_coarse_with_the_fine),
-        cmocka_unit_test(on_joins_three_sides_in_any_order),
-        cmocka_unit_test(on_takes_late_points_in_their_place),
-        cmocka_unit_test(batches_are_joined_point_by_point),
-        cmocka_unit_test(batches_may_begin_with_the_newest),
-        cmocka_unit_test(a_barrier_lets_the_other_side_go),
-        cmocka_unit_test(memory_comes_back),
-        cmocka_unit_test(bad_properties_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

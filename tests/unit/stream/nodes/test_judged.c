@@ -181,11 +181,5 @@ TEST(an_edit_keeps_the_samples)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(reports_distance_of_conditions),
-        cmocka_unit_test(keeps_two_hours_and_every_change),
-        cmocka_unit_test(stores_output_of_nodes_above),
-        cmocka_unit_test(an_edit_keeps_the_samples),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

@@ -39,7 +39,7 @@ static char *output(const char *script, const char *node, const struct sent *v, 
     return kap_buf_take(&out);
 }
 
-static void shuffled_input_gives_the_output_of_sorted_input(void **state)
+TEST(shuffled_input_gives_the_output_of_sorted_input)
 {
     static const struct {
         const char *script, *node;
@@ -74,7 +74,7 @@ static void shuffled_input_gives_the_output_of_sorted_input(void **state)
         }
 }
 
-static void what_is_later_still_is_counted(void **state)
+TEST(what_is_later_still_is_counted)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("stream|from().lateness(10u)|log()");
@@ -85,7 +85,7 @@ static void what_is_later_still_is_counted(void **state)
     kap_rig_free(rig);
 }
 
-static void the_last_points_come_when_nothing_follows(void **state)
+TEST(the_last_points_come_when_nothing_follows)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("stream|from().lateness(10s)|log()");
@@ -100,10 +100,5 @@ static void the_last_points_come_when_nothing_follows(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(shuffled_input_gives_the_output_of_sorted_input),
-        cmocka_unit_test(what_is_later_still_is_counted),
-        cmocka_unit_test(the_last_points_come_when_nothing_follows),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -17,7 +17,7 @@ static size_t passed(struct kap_rig *rig, const char *lines)
     return n;
 }
 
-static void each_series_has_its_own_time(void **state)
+TEST(each_series_has_its_own_time)
 {
     script_expect(
         "stream|from().maxAge(100u)|log()",
@@ -28,7 +28,7 @@ static void each_series_has_its_own_time(void **state)
         false);
 }
 
-static void a_point_far_ahead_of_the_clock_makes_none_old(void **state)
+TEST(a_point_far_ahead_of_the_clock_makes_none_old)
 {
     struct kap_rig *rig = script_rig("stream|from().maxAge(100u)|log()");
     assert_int_equal(passed(rig, "m v=1 900000\nm v=1 9000000000000000000\nm v=1 901000\nm v=1 902000\n"), 4);
@@ -37,7 +37,7 @@ static void a_point_far_ahead_of_the_clock_makes_none_old(void **state)
     kap_rig_free(rig);
 }
 
-static void the_times_survive_restarts(void **state)
+TEST(the_times_survive_restarts)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, old = { 0 }, saved = { 0 };
     struct kap_error err;
@@ -57,7 +57,7 @@ static void the_times_survive_restarts(void **state)
     }
 }
 
-static void the_configuration_applies_to_what_serves_only_alerts(void **state)
+TEST(the_configuration_applies_to_what_serves_only_alerts)
 {
     static const struct {
         const char *script;
@@ -82,11 +82,5 @@ static void the_configuration_applies_to_what_serves_only_alerts(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_series_has_its_own_time),
-        cmocka_unit_test(a_point_far_ahead_of_the_clock_makes_none_old),
-        cmocka_unit_test(the_times_survive_restarts),
-        cmocka_unit_test(the_configuration_applies_to_what_serves_only_alerts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -4,7 +4,7 @@
 #define S "000000000"
 #define FUTURE "3000000000" S /* the year 2065; the rig's clock is at 1 s */
 
-static void a_window_goes_on_after_a_point_from_the_future(void **state)
+TEST(a_window_goes_on_after_a_point_from_the_future)
 {
     static const char lines[] = "m v=1 1" S "\nm v=1 2" S "\nm v=1 " FUTURE "\nm v=1 5" S "\nm v=1 11" S "\nm v=1 21" S
                                 "\n";
@@ -19,7 +19,7 @@ static void a_window_goes_on_after_a_point_from_the_future(void **state)
                 "m v=1 0\nm v=1 1" S "\nm v=1 3600" S "\n", "count3", "point m nil {} {count=2i} 3600" S "\n");
 }
 
-static void windows_reach_the_ends_of_time(void **state)
+TEST(windows_reach_the_ends_of_time)
 {
     assert_live("stream|from()|window().period(10s).every(10s)|count('v')|log()",
                 "m v=1 -9223372036854775806\nm v=1 -9223372036854775000\nm v=1 0\nm v=1 9223372036854775000\n"
@@ -27,7 +27,7 @@ static void windows_reach_the_ends_of_time(void **state)
                 "count3", "point m nil {} {count=2i} -9223372026854775806\npoint m nil {} {count=1i} 10" S "\n");
 }
 
-static void a_union_goes_on_after_a_point_from_the_future(void **state)
+TEST(a_union_goes_on_after_a_point_from_the_future)
 {
     assert_live("var a = stream|from().measurement('a')\nvar b = stream|from().measurement('b')\na|union(b)|log()",
                 "a v=1 " FUTURE "\nb v=1 1" S "\na v=2 2" S "\nb v=2 2" S "\na v=3 3" S "\nb v=3 4" S "\n", "union4",
@@ -35,7 +35,7 @@ static void a_union_goes_on_after_a_point_from_the_future(void **state)
                 "\npoint a nil {} {v=2} 2" S "\npoint a nil {} {v=3} 3" S "\n");
 }
 
-static void a_join_on_tags_goes_on_after_a_point_from_the_future(void **state)
+TEST(a_join_on_tags_goes_on_after_a_point_from_the_future)
 {
     assert_live(
         "var a = stream|from().measurement('a').groupBy('b')\n"
@@ -47,7 +47,7 @@ static void a_join_on_tags_goes_on_after_a_point_from_the_future(void **state)
         "\npoint a b=1,f=1 {b=1,f=1} {a.v=3,f.v=3} 3" S "\n");
 }
 
-static void lateness_is_not_counted_from_the_future(void **state)
+TEST(lateness_is_not_counted_from_the_future)
 {
     assert_script("stream|from().lateness(2s)|log()",
                   "m v=1 1" S "\nm v=2 " FUTURE "\nm v=4 4" S "\nm v=3 3" S "\nm v=5 5" S "\n", "from1",
@@ -55,7 +55,7 @@ static void lateness_is_not_counted_from_the_future(void **state)
                   "\npoint m nil {} {v=4} 4" S "\npoint m nil {} {v=5} 5" S "\n");
 }
 
-static void an_idle_barrier_does_not_shut_out_the_present(void **state)
+TEST(an_idle_barrier_does_not_shut_out_the_present)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("stream|from()|barrier().idle(5s)|log()");
@@ -69,7 +69,7 @@ static void an_idle_barrier_does_not_shut_out_the_present(void **state)
                                "\npoint m nil {} {v=3} 2" S "\nbarrier nil 12" S "\n");
 }
 
-static void what_compares_two_points_goes_on_with_those_that_are_older(void **state)
+TEST(what_compares_two_points_goes_on_with_those_that_are_older)
 {
     static const char lines[] = "m v=1 1" S "\nm v=11 11" S "\nm v=11 " FUTURE "\nm v=31 31" S "\nm v=41 41" S "\n";
     assert_live("stream|from()|derivative('v').nonNegative()|log()", lines, "derivative2",
@@ -86,7 +86,7 @@ static void what_compares_two_points_goes_on_with_those_that_are_older(void **st
                 "\npoint m nil {} {state_duration=20,v=31} 31" S "\npoint m nil {} {state_duration=30,v=41} 41" S "\n");
 }
 
-static void a_late_point_does_not_end_a_state(void **state)
+TEST(a_late_point_does_not_end_a_state)
 {
     static const char lines[] = "m v=9 30" S "\nm v=9 40" S "\nm v=1 20" S "\nm v=9 50" S "\nm v=1 45" S "\nm v=9 60" S
                                 "\n";
@@ -101,7 +101,7 @@ static void a_late_point_does_not_end_a_state(void **state)
 }
 
 /* Two hosts in one group, one always a little behind. */
-static void a_state_goes_on_for_those_who_are_behind(void **state)
+TEST(a_state_goes_on_for_those_who_are_behind)
 {
     assert_live("stream|from()|stateDuration(lambda: \"v\" > 5)|log()",
                 "m v=8 10" S "\nm v=9 9" S "\nm v=8 20" S "\nm v=9 19" S "\nm v=8 30" S "\nm v=9 29" S "\n",
@@ -112,7 +112,7 @@ static void a_state_goes_on_for_those_who_are_behind(void **state)
 }
 
 /* SELECT .. ORDER BY time DESC */
-static void rows_may_begin_with_the_newest(void **state)
+TEST(rows_may_begin_with_the_newest)
 {
     static const struct {
         const char *call, *node, *expected;
@@ -138,7 +138,7 @@ static void rows_may_begin_with_the_newest(void **state)
     }
 }
 
-static void an_infinite_value_leaves_a_moving_average(void **state)
+TEST(an_infinite_value_leaves_a_moving_average)
 {
     assert_live("stream|from()|eval(lambda: 1.0 / \"v\").as('r')|movingAverage('r', 2).as('r')|where(lambda: \"r\" < "
                 "9.0)|log()",
@@ -148,18 +148,5 @@ static void an_infinite_value_leaves_a_moving_average(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_window_goes_on_after_a_point_from_the_future),
-        cmocka_unit_test(windows_reach_the_ends_of_time),
-        cmocka_unit_test(a_union_goes_on_after_a_point_from_the_future),
-        cmocka_unit_test(a_join_on_tags_goes_on_after_a_point_from_the_future),
-        cmocka_unit_test(lateness_is_not_counted_from_the_future),
-        cmocka_unit_test(an_idle_barrier_does_not_shut_out_the_present),
-        cmocka_unit_test(what_compares_two_points_goes_on_with_those_that_are_older),
-        cmocka_unit_test(a_late_point_does_not_end_a_state),
-        cmocka_unit_test(a_state_goes_on_for_those_who_are_behind),
-        cmocka_unit_test(rows_may_begin_with_the_newest),
-        cmocka_unit_test(an_infinite_value_leaves_a_moving_average),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -17,7 +17,7 @@ static void assert_odd_window(const char *function, bool nan_first, const char *
 }
 
 /* NaN is no value: one in a window does not cost the alert that hangs on the others. */
-static void nan_is_left_out(void **state)
+TEST(nan_is_left_out)
 {
     for (int first = 0; first < 2; first++) {
         assert_odd_window("sum('v')", first, "point m nil {} {sum=3} 3\n");
@@ -38,7 +38,7 @@ static void nan_is_left_out(void **state)
 }
 
 /* The window slides past a NaN: with it and without it, point by point and as a column. */
-static void a_window_forgets_nan(void **state)
+TEST(a_window_forgets_nan)
 {
     assert_script("stream|from()|eval(lambda: sqrt(\"x\")).as('v')|window().periodCount(2).everyCount(1)|sum('v')",
                   "m x=4 1\nm x=-1 2\nm x=9 3\nm x=16 4\nm x=-1 5\nm x=-1 6\nm x=4 7\n", "sum4",
@@ -48,14 +48,14 @@ static void a_window_forgets_nan(void **state)
 }
 
 /* An expression's running state is not spoilt by one either. */
-static void sigma_survives_nan(void **state)
+TEST(sigma_survives_nan)
 {
     assert_script("stream|from()|eval(lambda: sigma(sqrt(\"x\"))).as('s')|where(lambda: \"s\" > 1.0)|log()",
                   "m x=1 1\nm x=-1 2\nm x=1 3\nm x=1 4\nm x=100 5\n", "log4", "point m nil {} {s=1.5} 5\n");
 }
 
 /* Nothing is true of NaN but that it differs, also from itself. */
-static void nan_meets_no_condition(void **state)
+TEST(nan_meets_no_condition)
 {
     assert_odd("where(lambda: \"v\" > 1.0)|log()", "log4", false, "point m nil {} {v=2} 1\n");
     assert_odd("where(lambda: !(\"v\" > 1.0))|eval(lambda: 1).as('one')", "eval4", false,
@@ -76,7 +76,7 @@ static void assert_emptied(const char *tail, const char *node, const char *expec
     assert_script(script, "m,g=a v=1 1\nm,g=a v=2 2\n", node, expected);
 }
 
-static void empty_batches_go_through(void **state)
+TEST(empty_batches_go_through)
 {
     static const char whole[] = "begin m g=a 2\nend\n";
     static const char *const same[] = { "log()",
@@ -99,7 +99,7 @@ static void empty_batches_go_through(void **state)
     assert_emptied("trickle()|log()", "log5", "");
 }
 
-static void empty_batches_are_counted_as_nothing(void **state)
+TEST(empty_batches_are_counted_as_nothing)
 {
     assert_emptied("count('v')", "count4", "point m g=a {g=a} {count=0i} 2\n");
     assert_emptied("sum('v')", "sum4", "point m g=a {g=a} {sum=0} 2\n");
@@ -112,10 +112,5 @@ static void empty_batches_are_counted_as_nothing(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nan_is_left_out),          cmocka_unit_test(a_window_forgets_nan),
-        cmocka_unit_test(sigma_survives_nan),       cmocka_unit_test(nan_meets_no_condition),
-        cmocka_unit_test(empty_batches_go_through), cmocka_unit_test(empty_batches_are_counted_as_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -118,7 +118,7 @@ static void assert_fails(const char *text, const char *message)
     assert_string_equal(err.msg, message);
 }
 
-static void posts_are_json_and_keep_the_status(void **state)
+TEST(posts_are_json_and_keep_the_status)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     http_status = 503;
@@ -156,7 +156,7 @@ static int64_t count_of(struct kap_rig *rig, const char *counter)
     return found;
 }
 
-static void influxdb_gets_whole_buffers(void **state)
+TEST(influxdb_gets_whole_buffers)
 {
     http_status = 204;
     struct kap_rig *rig = must_open(
@@ -179,7 +179,7 @@ static void influxdb_gets_whole_buffers(void **state)
 
 /* What was handed over is not there yet. */
 /* A member that held them for another one would lose them in a second crash. */
-static void influxdb_points_are_of_one_replica_from_a_recovery_until_the_state_is_saved(void **state)
+TEST(influxdb_points_are_of_one_replica_from_a_recovery_until_the_state_is_saved)
 {
     KAP_AUTO_BUF struct kap_buf saved = { 0 };
     http_status = 204;
@@ -196,7 +196,7 @@ static void influxdb_points_are_of_one_replica_from_a_recovery_until_the_state_i
     kap_rig_free(rig);
 }
 
-static void influxdb_points_count_when_they_arrive(void **state)
+TEST(influxdb_points_count_when_they_arrive)
 {
     http_status = 204;
     struct kap_rig *rig = must_open("stream|from()|influxDBOut().database('d').buffer(3)", NULL, NULL);
@@ -215,7 +215,7 @@ static void influxdb_points_count_when_they_arrive(void **state)
     written = (struct kap_influxdb_lines){ 0 };
 }
 
-static void loopback_goes_where_it_is_reported(void **state)
+TEST(loopback_goes_where_it_is_reported)
 {
     struct kap_rig *rig = must_open(
         "stream|from()|kapacitorLoopback().database('d').retentionPolicy('r').measurement('o')", NULL, NULL);
@@ -238,7 +238,7 @@ static void write_file(const char *dir, const char *name, const char *text)
 }
 
 /* Files of values as people write them: all are the same one. */
-static void sideload_reads_files_as_they_are_saved(void **state)
+TEST(sideload_reads_files_as_they_are_saved)
 {
     static const char *const files[][2] = {
         { "a.yml", "defaults: &d\n  limit: 80\n  s: shared\n<<: *d\nid: 9007199254740993\nowner: Jörg\n" },
@@ -267,7 +267,7 @@ static void sideload_reads_files_as_they_are_saved(void **state)
     assert_int_equal(rmdir(dir), 0);
 }
 
-static void sideload_converts_and_reloads(void **state)
+TEST(sideload_converts_and_reloads)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     char dir[] = "/tmp/kap-test-sideload-XXXXXX";
@@ -323,14 +323,5 @@ static int done(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(posts_are_json_and_keep_the_status),
-        cmocka_unit_test(influxdb_gets_whole_buffers),
-        cmocka_unit_test(influxdb_points_are_of_one_replica_from_a_recovery_until_the_state_is_saved),
-        cmocka_unit_test(influxdb_points_count_when_they_arrive),
-        cmocka_unit_test(loopback_goes_where_it_is_reported),
-        cmocka_unit_test(sideload_reads_files_as_they_are_saved),
-        cmocka_unit_test(sideload_converts_and_reloads),
-    };
-    return cmocka_run_group_tests(tests, NULL, done);
+    return run_all_tests(NULL, done);
 }

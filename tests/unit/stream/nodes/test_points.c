@@ -3,7 +3,7 @@
 
 #define FROM "stream|from().measurement('m').groupBy('g')"
 
-static void eval_sees_earlier_results(void **state)
+TEST(eval_sees_earlier_results)
 {
     assert_script(FROM "|eval(lambda: \"v\" + 1.0, lambda: \"a\" * 2.0).as('a', 'b')|log()", "m,g=x v=1,w=2 1\n",
                   "eval2", "point m g=x {g=x} {a=2,b=4} 1\n");
@@ -19,7 +19,7 @@ static void eval_sees_earlier_results(void **state)
 }
 
 /* What was found out with one point does not hold for one of other fields or tags. */
-static void eval_takes_points_as_they_come(void **state)
+TEST(eval_takes_points_as_they_come)
 {
     assert_script(FROM "|eval(lambda: string(\"v\"), lambda: \"a\" + 'z').as('a', 'b')|log()",
                   "m,g=x v=1 1\nm,g=x v=2 2\n"
@@ -38,14 +38,14 @@ static void eval_takes_points_as_they_come(void **state)
                   "point m g=x {g=x} {a=\"9\",b=\"9z\"} 9\n");
 }
 
-static void eval_makes_tags(void **state)
+TEST(eval_makes_tags)
 {
     assert_script(FROM "|eval(lambda: string(\"v\")).as('g').tags('g')|log()", "m,g=x v=1 1\n", "eval2",
                   "point m g=1 {g=1} {} 1\n");
     assert_script(FROM "|eval(lambda: \"v\").as('t').tags('t')|log()", "m,g=x v=1 1\n", "eval2", "");
 }
 
-static void an_error_drops_the_point_and_is_counted(void **state)
+TEST(an_error_drops_the_point_and_is_counted)
 {
     struct kap_rig *rig = script_rig(FROM "|eval(lambda: \"v\" + 1.0).as('a')|log()");
     script_write(rig, "m w=1 1\nm v=\"s\" 2\nm v=1 3\nm v=1i 4\n");
@@ -61,7 +61,7 @@ static void an_error_drops_the_point_and_is_counted(void **state)
                    "invalid tag name \"b\", name is not present is .as() names");
 }
 
-static void from_selects_and_changes_times(void **state)
+TEST(from_selects_and_changes_times)
 {
     assert_script("stream|from().measurement('m').where(lambda: \"g\" == 'x').where(lambda: \"v\" > 1.0)",
                   "m,g=x v=1 1\nm,g=x v=2 2\nm,g=y v=3 3\nk,g=x v=4 4\n", "from1", "point m nil {g=x} {v=2} 2\n");
@@ -73,7 +73,7 @@ static void from_selects_and_changes_times(void **state)
                   "point m m\na=2,b=1 {a=2,b=1} {v=1} 1\npoint m m {} {v=2} 2\n");
 }
 
-static void group_by_on_points_and_batches(void **state)
+TEST(group_by_on_points_and_batches)
 {
     assert_script(FROM "|groupBy(*).exclude('g')|log()", "m,g=x,h=1 v=1 1\n", "groupby2",
                   "point m h=1 {g=x,h=1} {v=1} 1\n");
@@ -87,7 +87,7 @@ static void group_by_on_points_and_batches(void **state)
     assert_refused("stream|from()|groupBy('')", "dimensions cannot not be the empty string");
 }
 
-static void derivative_needs_time_to_pass(void **state)
+TEST(derivative_needs_time_to_pass)
 {
     assert_script(FROM "|derivative('v').unit(1u).as('r')|log()",
                   "m v=1 0\nm v=3 1000\nm v=4 1000\nm v=2i 2000\nm w=1 3000\nm v=4 6000\n", "derivative2",
@@ -96,7 +96,7 @@ static void derivative_needs_time_to_pass(void **state)
                   "derivative2", "point m g= {} {v=1} 2000\n");
 }
 
-static void states_are_tracked(void **state)
+TEST(states_are_tracked)
 {
     assert_script(FROM "|stateDuration(lambda: \"v\" > 1.0).unit(1u)|log()",
                   "m v=2 0\nm v=2 1500\nm w=1 2000\nm v=0 3000\n", "state_duration2",
@@ -108,14 +108,14 @@ static void states_are_tracked(void **state)
                   "point m g= {} {n=1i,v=2} 2\n");
 }
 
-static void changes_are_of_value_and_of_type(void **state)
+TEST(changes_are_of_value_and_of_type)
 {
     assert_script(FROM "|changeDetect('v')|log()",
                   "m v=1 1\nm v=1 2\nm v=1i 3\nm w=1 4\nm v=1i 5\nm v=\"\" 6\nm v=\"\" 7\n", "changeDetect2",
                   "point m g= {} {v=1} 1\npoint m g= {} {v=1i} 3\npoint m g= {} {v=\"\"} 6\n");
 }
 
-static void samples_shifts_defaults_and_deletes(void **state)
+TEST(samples_shifts_defaults_and_deletes)
 {
     assert_script(FROM "|sample(2)|log()", "m v=1 1\nm v=2 2\nm v=3 3\n", "sample2",
                   "point m g= {} {v=1} 1\npoint m g= {} {v=3} 3\n");
@@ -129,7 +129,7 @@ static void samples_shifts_defaults_and_deletes(void **state)
     assert_refused("stream|from()|sample(0)", "invalid sample rate: must be positive integer or duration");
 }
 
-static void several_streams_meet(void **state)
+TEST(several_streams_meet)
 {
     assert_script("stream|from().measurement('a')|union(stream|from().measurement('b')).rename('u')|log()",
                   "a v=1 1\na v=4 4\nb v=2 2\nb v=5 5\n", "union4",
@@ -147,7 +147,7 @@ static void several_streams_meet(void **state)
                   "point m nil {} {a.1=1,b.1=\"s\"} 1\n");
 }
 
-static void chains_of_parents_and_children_order_batches(void **state)
+TEST(chains_of_parents_and_children_order_batches)
 {
     assert_script("stream|from()|window().periodCount(2).everyCount(2)|where(lambda: \"v\" > 5.0)|trickle()|log()",
                   "m v=1 1\nm v=6 2\n", "trickle4", "point m nil {} {v=6} 2\n");
@@ -155,19 +155,5 @@ static void chains_of_parents_and_children_order_batches(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(eval_sees_earlier_results),
-        cmocka_unit_test(eval_takes_points_as_they_come),
-        cmocka_unit_test(eval_makes_tags),
-        cmocka_unit_test(an_error_drops_the_point_and_is_counted),
-        cmocka_unit_test(from_selects_and_changes_times),
-        cmocka_unit_test(group_by_on_points_and_batches),
-        cmocka_unit_test(derivative_needs_time_to_pass),
-        cmocka_unit_test(states_are_tracked),
-        cmocka_unit_test(changes_are_of_value_and_of_type),
-        cmocka_unit_test(samples_shifts_defaults_and_deletes),
-        cmocka_unit_test(several_streams_meet),
-        cmocka_unit_test(chains_of_parents_and_children_order_batches),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

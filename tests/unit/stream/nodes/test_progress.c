@@ -6,7 +6,7 @@
 #define TWO "var a = stream|from().measurement('a').groupBy('g')\nvar b = stream|from().measurement('b').groupBy('g')\n"
 #define ONE "var a = stream|from().measurement('a').groupBy('g')\n"
 
-static void a_union_does_not_wait_for_what_a_condition_drops(void **state)
+TEST(a_union_does_not_wait_for_what_a_condition_drops)
 {
     assert_live(ONE "var b = a|where(lambda: \"v\" < 0)\na|where(lambda: \"v\" > 0)|union(b)|log()",
                 "a v=1 10\na v=2 20\na v=-3 30\na v=4 40\n", "union5",
@@ -18,7 +18,7 @@ static void a_union_does_not_wait_for_what_a_condition_drops(void **state)
 }
 
 /* Each host has a point on one side only: none waits for one of the other side. */
-static void a_union_does_not_hold_back_what_only_one_side_has(void **state)
+TEST(a_union_does_not_hold_back_what_only_one_side_has)
 {
     static const char script[] = "var s = stream|from().groupBy('h')\nvar a = s|where(lambda: \"x\" > 0)\n"
                                  "var b = s|where(lambda: \"x\" <= 0)\na|union(b)|log()";
@@ -29,7 +29,7 @@ static void a_union_does_not_hold_back_what_only_one_side_has(void **state)
 }
 
 /* b may still have a point of host 2. If it has none, nothing reports that. */
-static void a_union_holds_a_point_back_for_a_second(void **state)
+TEST(a_union_holds_a_point_back_for_a_second)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 }, saved = { 0 };
     struct kap_error err;
@@ -53,7 +53,7 @@ static void a_union_holds_a_point_back_for_a_second(void **state)
 }
 
 /* As many steps for each as there are parents, however many wait. */
-static void a_union_holds_back_many_points_of_one_series(void **state)
+TEST(a_union_holds_back_many_points_of_one_series)
 {
     enum { POINTS = 100000 };
     KAP_AUTO_BUF struct kap_buf out = { 0 }, lines = { 0 };
@@ -75,7 +75,7 @@ static void a_union_holds_back_many_points_of_one_series(void **state)
     assert_memory_equal(out.p, "point b g=2", strlen("point b g=2"));
 }
 
-static void a_union_goes_on_without_a_side_that_is_idle(void **state)
+TEST(a_union_goes_on_without_a_side_that_is_idle)
 {
     assert_live(TWO "a|union(b)|log()", "a v=1 0\na v=2 30" S "\na v=3 60" S "\na v=4 90" S "\n", "union4",
                 "point a g= {} {v=1} 0\npoint a g= {} {v=2} 30" S "\n");
@@ -84,7 +84,7 @@ static void a_union_goes_on_without_a_side_that_is_idle(void **state)
 }
 
 /* It comes once in five minutes: its silence in between means nothing. */
-static void idle_begins_behind_the_windows_above(void **state)
+TEST(idle_begins_behind_the_windows_above)
 {
     assert_live(TWO "a|window().period(5m).every(5m).align()|count('v')|union(b)|log()",
                 "a v=1 0\nb v=1 10" S "\nb v=2 100" S "\nb v=3 290" S "\na v=1 300" S "\nb v=4 301" S "\n", "union6",
@@ -92,7 +92,7 @@ static void idle_begins_behind_the_windows_above(void **state)
                 "point a g= {g=} {count=1i} 300" S "\n");
 }
 
-static void an_outer_join_fills_in_for_a_side_that_is_idle(void **state)
+TEST(an_outer_join_fills_in_for_a_side_that_is_idle)
 {
     assert_live(TWO "a|join(b).as('x', 'y').fill(0.0)|log()", "a v=1 0\na v=2 60" S "\na v=3 61" S "\n", "join4",
                 "point a g= {g=} {x.v=1,y.v=0} 0\n");
@@ -103,14 +103,14 @@ static void an_outer_join_fills_in_for_a_side_that_is_idle(void **state)
                 "point a g=1 {g=1} {x.v=3,y.v=6} 4" S "\n");
 }
 
-static void an_outer_join_fills_in_for_what_a_condition_drops(void **state)
+TEST(an_outer_join_fills_in_for_what_a_condition_drops)
 {
     assert_live(ONE "var b = a|where(lambda: \"v\" > 1)\na|join(b).as('x', 'y').fill(0)|log()",
                 "a v=1 10\na v=2 20\na v=1 30\n", "join4",
                 "point a g= {g=} {x.v=1,y.v=0} 10\npoint a g= {g=} {x.v=2,y.v=2} 20\n");
 }
 
-static void an_outer_join_on_tags_goes_on_too(void **state)
+TEST(an_outer_join_on_tags_goes_on_too)
 {
     assert_live("var a = stream|from().measurement('a').groupBy('g')\nvar f = "
                 "stream|from().measurement('f').groupBy('g', 'h')\n"
@@ -129,7 +129,7 @@ static void write_batch(struct kap_rig *rig, const char *node, int64_t time_ns, 
 }
 
 /* Errors come, and end: the query then has no rows. */
-static void an_answer_without_rows_counts_for_a_join(void **state)
+TEST(an_answer_without_rows_counts_for_a_join)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("var r = batch|query('SELECT v FROM d.r.r').period(1s).every(1s)\n"
@@ -155,7 +155,7 @@ static void write_query(struct kap_rig *rig, const char *node, int64_t batch_s, 
 }
 
 /* Progress of batches does not apply to their points: the next query returns those since this one. */
-static void points_of_queries_are_as_old_as_the_period(void **state)
+TEST(points_of_queries_are_as_old_as_the_period)
 {
     KAP_AUTO_BUF struct kap_buf joined = { 0 }, sums = { 0 };
     struct kap_rig *rig = script_rig("var a = batch|query('SELECT v FROM d.r.a').period(10s).every(10s)|trickle()\n"
@@ -191,7 +191,7 @@ static void assert_across(const char *call, const char *node, const char *expect
     assert_string_equal(out.p, expected);
 }
 
-static void state_may_go_on_across_batches(void **state)
+TEST(state_may_go_on_across_batches)
 {
     assert_across("stateDuration(lambda: \"v\" > 0).unit(1u)", "state_duration2",
                   "begin m nil 10000\n  point m nil {} {state_duration=0,v=1} 1000\n"
@@ -210,7 +210,7 @@ static void state_may_go_on_across_batches(void **state)
 }
 
 /* SELECT .. ORDER BY time DESC */
-static void rows_across_batches_may_begin_with_the_newest(void **state)
+TEST(rows_across_batches_may_begin_with_the_newest)
 {
     static const struct {
         const char *call, *node, *second;
@@ -239,7 +239,7 @@ static void rows_across_batches_may_begin_with_the_newest(void **state)
 }
 
 /* History that is written one measurement after the other is joined, however long it is. */
-static void an_inner_join_waits_for_the_other_side(void **state)
+TEST(an_inner_join_waits_for_the_other_side)
 {
     assert_live(TWO "a|join(b).as('x', 'y')|log()",
                 "a v=1 0\na v=2 3600" S "\na v=3 7200" S "\nb v=1 0\nb v=2 3600" S "\n", "join4",
@@ -260,7 +260,7 @@ static void assert_bounded(const char *script, const char *series, int groups, i
     kap_rig_free(rig);
 }
 
-static void what_waits_for_a_side_that_is_gone_is_bounded(void **state)
+TEST(what_waits_for_a_side_that_is_gone_is_bounded)
 {
     static const char *const on = "var a = stream|from().measurement('a').groupBy('g')\n"
                                   "var f = stream|from().measurement('f').groupBy('g', 'h')\n"
@@ -270,7 +270,7 @@ static void what_waits_for_a_side_that_is_gone_is_bounded(void **state)
         assert_bounded(on, i ? "a" : "f,h=1", 30000, 20, 110 << 20);
 }
 
-static void a_window_that_is_due_goes_with_points_that_were_dropped(void **state)
+TEST(a_window_that_is_due_goes_with_points_that_were_dropped)
 {
     static const char *const script = ONE "a|where(lambda: \"v\" > 0)|window().period(10s).every(10s)|count('v')|log()";
     assert_live(script, "a v=1 0\na v=2 5" S "\na v=0 10" S "\na v=0 30" S "\n", "count4",
@@ -280,7 +280,7 @@ static void a_window_that_is_due_goes_with_points_that_were_dropped(void **state
 }
 
 /* Other hosts of the group may be behind: no point is lost. */
-static void what_comes_late_for_such_a_window_counts_in_the_next(void **state)
+TEST(what_comes_late_for_such_a_window_counts_in_the_next)
 {
     assert_live(ONE "a|where(lambda: \"v\" > 0)|window().period(10s).every(10s).align()|count('v')|log()",
                 "a v=1 5" S "\na v=0 10" S "\na v=1 9" S "\na v=1 11" S "\na v=1 20" S "\na v=1 30" S "\n", "count4",
@@ -288,7 +288,7 @@ static void what_comes_late_for_such_a_window_counts_in_the_next(void **state)
                 "\npoint a g= {g=} {count=1i} 30" S "\n");
 }
 
-static void points_of_one_time_end_with_it(void **state)
+TEST(points_of_one_time_end_with_it)
 {
     assert_live(ONE "a|where(lambda: \"v\" > 0)|flatten().on('h')|log()", "a,h=1 v=1 10\na,h=2 v=2 10\na,h=1 v=0 20\n",
                 "flatten3", "point a g= {g=} {1.v=1,2.v=2} 10\n");
@@ -299,7 +299,7 @@ static void points_of_one_time_end_with_it(void **state)
                 "point a g= {g=} {sum=3} 10\n");
 }
 
-static void a_snapshot_has_how_far_time_has_come(void **state)
+TEST(a_snapshot_has_how_far_time_has_come)
 {
     static const char *const script = TWO "a|union(b).idle(5s)|log()";
     KAP_AUTO_BUF struct kap_buf out = { 0 }, saved = { 0 };
@@ -318,7 +318,7 @@ static void a_snapshot_has_how_far_time_has_come(void **state)
 }
 
 /* Most of its parents are silent at any time, and some for long. */
-static void a_union_of_many_follows_time_and_the_order_of_its_parents(void **state)
+TEST(a_union_of_many_follows_time_and_the_order_of_its_parents)
 {
     enum { PARENTS = 30, TIMES = 300 };
     KAP_AUTO_BUF struct kap_buf script = { 0 }, lines = { 0 }, want = { 0 }, got = { 0 };
@@ -374,7 +374,7 @@ static void pass_time(struct kap_rig *rig, int nfrom, int64_t time_ns, bool barr
 }
 
 /* At 12.2 s a point of 11.4 s is held back, as it may belong to the next one. It comes out at 11 s: no window is closed without it. */
-static void time_does_not_overtake_what_a_tolerance_holds_back(void **state)
+TEST(time_does_not_overtake_what_a_tolerance_holds_back)
 {
     static const struct {
         const char *call, *window;
@@ -406,7 +406,7 @@ static void time_does_not_overtake_what_a_tolerance_holds_back(void **state)
 }
 
 /* The sum of the first pair is known once the join has dropped the second point, which has no partner. */
-static void dropped_sets_report_progress_for_the_new_name(void **state)
+TEST(dropped_sets_report_progress_for_the_new_name)
 {
     static const struct {
         const char *db, *line;
@@ -428,29 +428,5 @@ static void dropped_sets_report_progress_for_the_new_name(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_union_of_many_follows_time_and_the_order_of_its_parents),
-        cmocka_unit_test(a_union_does_not_wait_for_what_a_condition_drops),
-        cmocka_unit_test(a_union_does_not_hold_back_what_only_one_side_has),
-        cmocka_unit_test(a_union_holds_a_point_back_for_a_second),
-        cmocka_unit_test(a_union_holds_back_many_points_of_one_series),
-        cmocka_unit_test(a_union_goes_on_without_a_side_that_is_idle),
-        cmocka_unit_test(idle_begins_behind_the_windows_above),
-        cmocka_unit_test(an_outer_join_fills_in_for_a_side_that_is_idle),
-        cmocka_unit_test(an_outer_join_fills_in_for_what_a_condition_drops),
-        cmocka_unit_test(an_outer_join_on_tags_goes_on_too),
-        cmocka_unit_test(an_answer_without_rows_counts_for_a_join),
-        cmocka_unit_test(points_of_queries_are_as_old_as_the_period),
-        cmocka_unit_test(state_may_go_on_across_batches),
-        cmocka_unit_test(rows_across_batches_may_begin_with_the_newest),
-        cmocka_unit_test(an_inner_join_waits_for_the_other_side),
-        cmocka_unit_test(what_waits_for_a_side_that_is_gone_is_bounded),
-        cmocka_unit_test(a_window_that_is_due_goes_with_points_that_were_dropped),
-        cmocka_unit_test(what_comes_late_for_such_a_window_counts_in_the_next),
-        cmocka_unit_test(points_of_one_time_end_with_it),
-        cmocka_unit_test(a_snapshot_has_how_far_time_has_come),
-        cmocka_unit_test(time_does_not_overtake_what_a_tolerance_holds_back),
-        cmocka_unit_test(dropped_sets_report_progress_for_the_new_name),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -14,7 +14,7 @@ static void assert_reduced(const char *function, const char *lines, int n, const
 static const char *const three =
     "m,h=a v=3,i=3i,s=\"x\",b=t 10\nm,h=b v=1,i=1i,s=\"y\",b=f 20\nm,h=c v=2,i=2i,s=\"x\",b=t 30\n";
 
-static void aggregates(void **state)
+TEST(aggregates)
 {
     assert_reduced("count('v')", three, 3, "point m nil {} {count=3i} 30\n");
     assert_reduced("count('s').as('n')", three, 3, "point m nil {} {n=3i} 30\n");
@@ -28,7 +28,7 @@ static void aggregates(void **state)
     assert_reduced("stddev('v')", three, 3, "point m nil {} {stddev=1} 30\n");
 }
 
-static void selectors_keep_the_rest_of_the_point(void **state)
+TEST(selectors_keep_the_rest_of_the_point)
 {
     assert_reduced("min('v')|log()", three, 3, "point m nil {h=b} {b=false,i=1i,min=1,s=\"y\"} 30\n");
     assert_reduced("max('i').as('top').usePointTimes()|log()", three, 3,
@@ -40,7 +40,7 @@ static void selectors_keep_the_rest_of_the_point(void **state)
     assert_reduced("percentile('v', 1.0)|log()", three, 3, "");
 }
 
-static void lists(void **state)
+TEST(lists)
 {
     assert_reduced("distinct('s')", three, 3,
                    "begin m nil 30\n  point m nil {} {distinct=\"x\"} 30\n  point m nil {} {distinct=\"y\"} 30\nend\n");
@@ -53,7 +53,7 @@ static void lists(void **state)
     assert_reduced("top(0, 'v')", three, 3, "begin m nil 30\nend\n");
 }
 
-static void transformations(void **state)
+TEST(transformations)
 {
     assert_reduced("difference('v')", three, 3,
                    "begin m nil 30\n  point m nil {} {difference=-2} 20\n  point m nil {} {difference=1} 30\nend\n");
@@ -68,7 +68,7 @@ static void transformations(void **state)
     assert_reduced("movingAverage('i', 4)", three, 3, "begin m nil 30\nend\n");
 }
 
-static void nothing_but_count_and_sum_answers_for_no_values(void **state)
+TEST(nothing_but_count_and_sum_answers_for_no_values)
 {
     static const char *const empty = "m w=1 1\nm w=1 2\n";
     assert_reduced("count('v')", empty, 2, "point m nil {} {count=0i} 2\n");
@@ -80,7 +80,7 @@ static void nothing_but_count_and_sum_answers_for_no_values(void **state)
         assert_reduced(silent[i], empty, 2, "");
 }
 
-static void text_in_a_field_of_numbers_is_left_out(void **state)
+TEST(text_in_a_field_of_numbers_is_left_out)
 {
     assert_reduced("sum('v')", "m w=1 1\nm v=1i 2\nm v=2.5 3\nm v=\"s\" 4\nm v=4i 5\n", 5,
                    "point m nil {} {sum=7.5} 5\n");
@@ -90,7 +90,7 @@ static void text_in_a_field_of_numbers_is_left_out(void **state)
     kap_rig_free(rig);
 }
 
-static void ties_take_the_earliest(void **state)
+TEST(ties_take_the_earliest)
 {
     static const char *const ties = "m,h=a v=2 2\nm,h=b v=2 1\nm,h=c v=2 2\n";
     assert_reduced("max('v').usePointTimes()|log()", ties, 3, "point m nil {h=b} {max=2} 1\n");
@@ -99,7 +99,7 @@ static void ties_take_the_earliest(void **state)
     assert_reduced("last('v').usePointTimes()|log()", ties, 3, "point m nil {h=a} {last=2} 2\n");
 }
 
-static void integers_wrap_around_as_in_go(void **state)
+TEST(integers_wrap_around_as_in_go)
 {
     static const char *const ends = "m v=9223372036854775807i 1\nm v=-9223372036854775808i 2\n";
     assert_reduced("spread('v')", ends, 2, "point m nil {} {spread=-1i} 2\n");
@@ -109,7 +109,7 @@ static void integers_wrap_around_as_in_go(void **state)
 }
 
 /* On a stream: one result for the points of one time, given when the time changes. */
-static void a_stream_is_reduced_by_equal_times(void **state)
+TEST(a_stream_is_reduced_by_equal_times)
 {
     assert_script("stream|from().groupBy('g')|sum('v')",
                   "m,g=a v=1 1\nm,g=b v=9 1\nm,g=a v=2 1\nm,g=a v=3 2\nm,g=a w=1 3\nm,g=a v=1 4\n", "sum2",
@@ -121,7 +121,7 @@ static void a_stream_is_reduced_by_equal_times(void **state)
 }
 
 /* A median is equal to that of sorted values, for any input. */
-static void medians_and_percentiles_agree_with_sorting(void **state)
+TEST(medians_and_percentiles_agree_with_sorting)
 {
     struct kap_random r;
     kap_random_seed(&r, 7);
@@ -147,7 +147,7 @@ static void medians_and_percentiles_agree_with_sorting(void **state)
     }
 }
 
-static void bad_arguments_are_refused(void **state)
+TEST(bad_arguments_are_refused)
 {
     struct kap_rig *rig;
     struct kap_error err;
@@ -165,7 +165,7 @@ static void bad_arguments_are_refused(void **state)
 }
 
 /* InfluxDB's schema may change from integers to floats in the middle of a window; scripts write 1 and 1.5. */
-static void integers_and_floats_of_a_field_go_together(void **state)
+TEST(integers_and_floats_of_a_field_go_together)
 {
     static const char *const lines = "m v=1i 1000\nm v=2.5 2000\nm v=3i 3000\nm v=10.5 4000\nm v=0 11000\n";
     static const struct {
@@ -195,7 +195,7 @@ static void integers_and_floats_of_a_field_go_together(void **state)
                 "point m nil {} {movingAverage=6.75} 4000\npoint m nil {} {movingAverage=5.25} 11000\n");
 }
 
-static void late_points_make_no_negative_times(void **state)
+TEST(late_points_make_no_negative_times)
 {
     assert_live("stream|from()|elapsed('v', 1u)|log()", "m v=1 10000\nm v=1 5000\nm v=1 15000\n", "elapsed2",
                 "point m nil {} {elapsed=0i} 10000\npoint m nil {} {elapsed=5i} 15000\n");
@@ -209,20 +209,5 @@ static void late_points_make_no_negative_times(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(aggregates),
-        cmocka_unit_test(selectors_keep_the_rest_of_the_point),
-        cmocka_unit_test(lists),
-        cmocka_unit_test(transformations),
-        cmocka_unit_test(nothing_but_count_and_sum_answers_for_no_values),
-        cmocka_unit_test(text_in_a_field_of_numbers_is_left_out),
-        cmocka_unit_test(ties_take_the_earliest),
-        cmocka_unit_test(integers_wrap_around_as_in_go),
-        cmocka_unit_test(a_stream_is_reduced_by_equal_times),
-        cmocka_unit_test(medians_and_percentiles_agree_with_sorting),
-        cmocka_unit_test(bad_arguments_are_refused),
-        cmocka_unit_test(integers_and_floats_of_a_field_go_together),
-        cmocka_unit_test(late_points_make_no_negative_times),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

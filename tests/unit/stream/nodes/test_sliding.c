@@ -105,7 +105,7 @@ static void compare(size_t window, size_t shape, uint64_t seed)
     kap_rig_free(by_columns);
 }
 
-static void columns_say_what_points_say(void **state)
+TEST(columns_say_what_points_say)
 {
     for (size_t window = 0; window < WINDOWS; window++)
         for (size_t shape = 0; shape < short_or_long(1, 3); shape++)
@@ -114,6 +114,5 @@ static void columns_say_what_points_say(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(columns_say_what_points_say) };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

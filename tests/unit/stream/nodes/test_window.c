@@ -2,7 +2,7 @@
 
 #define READ "|log().level('DEBUG')"
 
-static void counts_decide_when_they_are_given(void **state)
+TEST(counts_decide_when_they_are_given)
 {
     assert_script("stream|from().measurement('m').groupBy('g')|window().periodCount(3).everyCount(2)" READ,
                   "m,g=a,h=x v=1,s=\"q\" 1\nm,g=a,h=y v=2i 2\nm,g=b v=3 3\nm,g=a,h=x w=t 4\nm,g=a v=5 5\n", "window2",
@@ -17,7 +17,7 @@ static void counts_decide_when_they_are_given(void **state)
                   "end\n");
 }
 
-static void boundaries_are_exclusive_at_the_right(void **state)
+TEST(boundaries_are_exclusive_at_the_right)
 {
     assert_script("stream|from()|window().period(10u).every(10u).align()" READ,
                   "m v=1 0\nm v=2 9999\nm v=3 10000\nm v=4 35000\n", "window2",
@@ -30,7 +30,7 @@ static void boundaries_are_exclusive_at_the_right(void **state)
                   "end\n");
 }
 
-static void late_points_stay_in_order_of_arrival(void **state)
+TEST(late_points_stay_in_order_of_arrival)
 {
     assert_script("stream|from()|window().period(10u).every(10u).align()" READ,
                   "m v=1 5000\nm v=2 3000\nm v=3 11000\nm v=4 8000\nm v=5 21000\n", "window2",
@@ -44,7 +44,7 @@ static void late_points_stay_in_order_of_arrival(void **state)
                   "end\n");
 }
 
-static void every_zero_emits_each_point_with_it(void **state)
+TEST(every_zero_emits_each_point_with_it)
 {
     assert_script("stream|from()|window().period(10u).every(0s)|count('v')", "m v=1 1000\nm v=2 4000\nm v=3 11000\n",
                   "count3",
@@ -53,7 +53,7 @@ static void every_zero_emits_each_point_with_it(void **state)
                   "point m nil {} {count=2i} 11000\n");
 }
 
-static void a_barrier_closes_a_window_by_time(void **state)
+TEST(a_barrier_closes_a_window_by_time)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("stream|from()|window().period(10u).every(10u)|sum('v')");
@@ -68,7 +68,7 @@ static void a_barrier_closes_a_window_by_time(void **state)
     kap_rig_free(rig);
 }
 
-static void a_window_that_a_barrier_begins_is_named_by_its_points(void **state)
+TEST(a_window_that_a_barrier_begins_is_named_by_its_points)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_rig *rig = script_rig("stream|from()|window().period(10u).every(10u)" READ);
@@ -83,7 +83,7 @@ static void a_window_that_a_barrier_begins_is_named_by_its_points(void **state)
     kap_rig_free(rig);
 }
 
-static void only_columns_that_are_read_are_kept(void **state)
+TEST(only_columns_that_are_read_are_kept)
 {
     assert_script("stream|from()|window().periodCount(2).everyCount(2)|where(lambda: \"w\" > 0)|mean('v')",
                   "m,h=a v=1,w=1i,x=1,y=\"s\" 1\nm,h=b v=2,w=1i,x=2,z=t 2\n", "window2",
@@ -103,7 +103,7 @@ static void only_columns_that_are_read_are_kept(void **state)
 }
 
 /* All in: 180 points of one float in each of many groups. */
-static void a_resident_point_costs_at_most_28_bytes(void **state)
+TEST(a_resident_point_costs_at_most_28_bytes)
 {
     enum { GROUPS = 200, POINTS = 180 };
     struct kap_rig *rig = script_rig("stream|from().groupBy('g')|window().period(1h).every(1h)|mean('v')");
@@ -120,7 +120,7 @@ static void a_resident_point_costs_at_most_28_bytes(void **state)
     kap_rig_free(rig);
 }
 
-static void a_group_that_goes_gives_its_memory_back(void **state)
+TEST(a_group_that_goes_gives_its_memory_back)
 {
     struct kap_rig *rig = script_rig("stream|from().groupBy('g')|window().period(1h).every(1h)" READ);
     const int64_t empty = script_bytes(rig);
@@ -143,7 +143,7 @@ static void a_group_that_goes_gives_its_memory_back(void **state)
     kap_rig_free(rig);
 }
 
-static void bad_properties_are_refused(void **state)
+TEST(bad_properties_are_refused)
 {
     assert_refused("stream|from()|window()", "window node must have either a non zero period or non zero period count");
     assert_refused("stream|from()|window().period(1s).periodCount(2).everyCount(1)",
@@ -154,7 +154,7 @@ static void bad_properties_are_refused(void **state)
 }
 
 /* Points of all types, with fields and tags that come and go, come out of the ring as they went in. */
-static void points_come_out_as_they_went_in(void **state)
+TEST(points_come_out_as_they_went_in)
 {
     struct kap_random r;
     kap_random_seed(&r, 42);
@@ -178,18 +178,5 @@ static void points_come_out_as_they_went_in(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(counts_decide_when_they_are_given),
-        cmocka_unit_test(boundaries_are_exclusive_at_the_right),
-        cmocka_unit_test(late_points_stay_in_order_of_arrival),
-        cmocka_unit_test(every_zero_emits_each_point_with_it),
-        cmocka_unit_test(a_barrier_closes_a_window_by_time),
-        cmocka_unit_test(a_window_that_a_barrier_begins_is_named_by_its_points),
-        cmocka_unit_test(only_columns_that_are_read_are_kept),
-        cmocka_unit_test(a_resident_point_costs_at_most_28_bytes),
-        cmocka_unit_test(a_group_that_goes_gives_its_memory_back),
-        cmocka_unit_test(bad_properties_are_refused),
-        cmocka_unit_test(points_come_out_as_they_went_in),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -138,7 +138,7 @@ static void through_a_snapshot(struct kap_ring *r)
     *r = back;
 }
 
-static void a_ring_is_a_list(void **state)
+TEST(a_ring_is_a_list)
 {
     for (uint64_t seed = 1; seed <= 60; seed++) {
         struct kap_random rnd;
@@ -166,7 +166,7 @@ static void a_ring_is_a_list(void **state)
 }
 
 /* Snapshots of the first form are read: points one by one. */
-static void the_first_form_is_read(void **state)
+TEST(the_first_form_is_read)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_snap w = kap_snap_writer(&b, 1), in;
@@ -198,7 +198,7 @@ static void the_first_form_is_read(void **state)
     model_done(&m);
 }
 
-static void one_number_at_equal_distances_takes_ten_bytes(void **state)
+TEST(one_number_at_equal_distances_takes_ten_bytes)
 {
     struct kap_random rnd;
     struct model m;
@@ -219,10 +219,5 @@ static void one_number_at_equal_distances_takes_ten_bytes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_ring_is_a_list),
-        cmocka_unit_test(the_first_form_is_read),
-        cmocka_unit_test(one_number_at_equal_distances_takes_ten_bytes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

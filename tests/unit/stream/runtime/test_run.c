@@ -219,7 +219,7 @@ static void sleep_50_ms(struct kap_node *n, void *state, void *gs, const struct 
     nanosleep(&(struct timespec){ .tv_nsec = 50000000 }, NULL);
 }
 
-static void test_waiting_is_no_processor_time(void **state)
+TEST(test_waiting_is_no_processor_time)
 {
     static const struct kap_node_run run = { .point = sleep_50_ms };
     static const struct kap_node_type type = {
@@ -277,12 +277,5 @@ TEST(test_first_message_counts_once)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_groups_and_counters),
-        cmocka_unit_test(test_timers),
-        cmocka_unit_test(test_snapshot),
-        cmocka_unit_test(test_waiting_is_no_processor_time),
-        cmocka_unit_test(test_first_message_counts_once),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

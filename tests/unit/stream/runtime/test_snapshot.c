@@ -120,7 +120,7 @@ static void sort_lines(struct kap_buf *b)
     kap_free(lines);
 }
 
-static void a_run_that_is_cut_equals_one_that_is_not(void **state)
+TEST(a_run_that_is_cut_equals_one_that_is_not)
 {
     struct kap_graph *g = graph();
     for (uint64_t seed = 1; seed <= short_or_long(4, 12); seed++) {
@@ -186,7 +186,7 @@ static void resaved(struct kap_graph *g, struct kap_buf *out, const struct kap_b
 }
 
 /* A snapshot that is taken in parts, while points continue to arrive, is the state at its beginning. */
-static void parts_make_the_state_of_the_beginning(void **state)
+TEST(parts_make_the_state_of_the_beginning)
 {
     struct kap_graph *g = graph();
     for (uint64_t seed = 1; seed <= 6; seed++) {
@@ -222,7 +222,7 @@ static void parts_make_the_state_of_the_beginning(void **state)
 }
 
 /* Damaged snapshots are errors, never worse. */
-static void damage_is_an_error(void **state)
+TEST(damage_is_an_error)
 {
     struct kap_graph *g = graph();
     struct kap_buf out[NODES_MAX] = { 0 };
@@ -254,7 +254,7 @@ static void damage_is_an_error(void **state)
     kap_graph_unref(g);
 }
 
-static void values_come_back(void **state)
+TEST(values_come_back)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_snap w = kap_snap_writer(&b, 3), rd;
@@ -286,11 +286,5 @@ static void values_come_back(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(values_come_back),
-        cmocka_unit_test(a_run_that_is_cut_equals_one_that_is_not),
-        cmocka_unit_test(parts_make_the_state_of_the_beginning),
-        cmocka_unit_test(damage_is_an_error),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

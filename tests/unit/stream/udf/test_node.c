@@ -416,14 +416,5 @@ int main(int argc, char **argv)
     if (argc == 3 && strcmp(argv[1], "udf") == 0)
         return play(argv[2]);
     signal(SIGPIPE, SIG_IGN);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_comes_of_a_point_comes_before_the_next_one),
-        cmocka_unit_test(batches_come_back_whole),
-        cmocka_unit_test(options_are_checked_when_the_script_is_defined),
-        cmocka_unit_test(a_udf_that_fails_ends_its_task_with_the_reason),
-        cmocka_unit_test(its_state_goes_on_in_a_new_process),
-        cmocka_unit_test(one_that_does_not_take_its_state_back_begins_anew),
-        cmocka_unit_test(one_that_ends_when_it_is_asked_for_its_state_begins_anew),
-    };
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    return run_all_tests(set_up, tear_down);
 }

@@ -118,11 +118,5 @@ TEST(frames_come_in_pieces_and_have_a_limit)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_point_holds_what_the_protocol_says),
-        cmocka_unit_test(text_that_is_not_utf8_is_not_sent),
-        cmocka_unit_test(of_fields_with_one_name_the_last_type_counts),
-        cmocka_unit_test(frames_come_in_pieces_and_have_a_limit),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

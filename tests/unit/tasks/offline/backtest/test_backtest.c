@@ -443,22 +443,5 @@ static int tear_down(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_curve_has_the_values_that_are_compared_with_limits),
-        cmocka_unit_test(a_long_curve_keeps_its_extremes),
-        cmocka_unit_test(two_rules_are_compared),
-        cmocka_unit_test(values_around_the_first_limit),
-        cmocka_unit_test(topics_have_handlers_with_conditions),
-        cmocka_unit_test(handlers_repeat_open_alerts_on_the_clock_of_the_data),
-        cmocka_unit_test(a_rule_does_not_read_what_it_loops_back),
-        cmocka_unit_test(batch_rules_take_recordings_of_batches),
-        cmocka_unit_test(errors_of_the_rule_are_shown),
-        cmocka_unit_test(a_rule_that_fails_for_each_point_has_no_result),
-        cmocka_unit_test(an_alert_that_does_not_reach_its_level_is_lost),
-        cmocka_unit_test(rules_run_under_the_name_of_the_task_and_handlers_are_listed),
-        cmocka_unit_test(points_before_the_range_fill_the_nodes_and_are_not_counted),
-        cmocka_unit_test(alerts_that_come_together_are_one_message_to_a_chat),
-        cmocka_unit_test(what_cannot_be_run_is_refused),
-    };
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    return run_all_tests(set_up, tear_down);
 }

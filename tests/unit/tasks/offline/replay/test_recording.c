@@ -59,7 +59,7 @@ static enum kap_status read_stream(struct kap_buf *out, struct kap_error *err)
     return st;
 }
 
-TEST(a_stream_is_three_lines_for_each_point)
+TEST_WITH(a_stream_is_three_lines_for_each_point, make_path, drop_path)
 {
     const struct kap_field fields[] = {
         { kap_sym_c("v"), kap_value_f(1.5) },
@@ -86,7 +86,7 @@ TEST(a_stream_is_three_lines_for_each_point)
     kap_buf_done(&out);
 }
 
-TEST(databases_may_change_from_point_to_point_and_files_may_be_plain)
+TEST_WITH(databases_may_change_from_point_to_point_and_files_may_be_plain, make_path, drop_path)
 {
     struct kap_buf out = { 0 };
     struct kap_error err;
@@ -96,7 +96,7 @@ TEST(databases_may_change_from_point_to_point_and_files_may_be_plain)
     kap_buf_done(&out);
 }
 
-TEST(a_damaged_record_is_named_after_what_is_before_it)
+TEST_WITH(a_damaged_record_is_named_after_what_is_before_it, make_path, drop_path)
 {
     struct kap_buf text = { 0 }, out = { 0 };
     struct kap_error err;
@@ -112,7 +112,7 @@ TEST(a_damaged_record_is_named_after_what_is_before_it)
     kap_buf_done(&out);
 }
 
-TEST(a_stream_that_is_cut_short_fails)
+TEST_WITH(a_stream_that_is_cut_short_fails, make_path, drop_path)
 {
     struct kap_buf out = { 0 };
     struct kap_error err;
@@ -160,7 +160,7 @@ static void write_batches(void)
     OK(kap_brpl_finish(w, &err), &err);
 }
 
-TEST(batches_are_json_in_an_archive)
+TEST_WITH(batches_are_json_in_an_archive, make_path, drop_path)
 {
     struct kap_zip *z;
     struct kap_zip_stream *s;
@@ -186,7 +186,7 @@ TEST(batches_are_json_in_an_archive)
     kap_zip_close(z);
 }
 
-TEST(batches_come_back_as_they_were)
+TEST_WITH(batches_come_back_as_they_were, make_path, drop_path)
 {
     struct kap_brpl_reader *r;
     struct kap_block *b;
@@ -218,7 +218,7 @@ static void write_member(const char *text)
     OK(kap_zip_finish(z, &err), &err);
 }
 
-TEST(a_damaged_batch_is_named)
+TEST_WITH(a_damaged_batch_is_named, make_path, drop_path)
 {
     struct kap_brpl_reader *r;
     struct kap_block *b;
@@ -238,7 +238,7 @@ TEST(a_damaged_batch_is_named)
     kap_brpl_close(r);
 }
 
-TEST(an_archive_with_flipped_bits_is_refused)
+TEST_WITH(an_archive_with_flipped_bits_is_refused, make_path, drop_path)
 {
     write_batches();
     FILE *f = fopen(path, "rb");
@@ -262,19 +262,7 @@ TEST(an_archive_with_flipped_bits_is_refused)
     }
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, make_path, drop_path)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(a_stream_is_three_lines_for_each_point),
-        CASE(databases_may_change_from_point_to_point_and_files_may_be_plain),
-        CASE(a_damaged_record_is_named_after_what_is_before_it),
-        CASE(a_stream_that_is_cut_short_fails),
-        CASE(batches_are_json_in_an_archive),
-        CASE(batches_come_back_as_they_were),
-        CASE(a_damaged_batch_is_named),
-        CASE(an_archive_with_flipped_bits_is_refused),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

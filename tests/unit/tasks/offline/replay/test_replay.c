@@ -158,7 +158,7 @@ static void record_stream(const char *id)
     assert_true(rec.size_bytes > 100);
 }
 
-TEST(the_same_recording_gives_the_same_output)
+TEST_WITH(the_same_recording_gives_the_same_output, set_up, tear_down)
 {
     record_stream("rec");
     struct kap_replay_request rq = {
@@ -178,7 +178,7 @@ TEST(the_same_recording_gives_the_same_output)
     kap_free(first);
 }
 
-TEST(what_is_known_survives_a_restart)
+TEST_WITH(what_is_known_survives_a_restart, set_up, tear_down)
 {
     record_stream("kept");
     struct kap_replay_request rq = {
@@ -199,7 +199,7 @@ TEST(what_is_known_survives_a_restart)
     FAILS(kap_recording_get(t.replays, KAP_STR("kept"), t.arena, &list[0], &err), &err, "no recording exists");
 }
 
-TEST(a_recording_that_runs_ends_with_the_server_and_with_its_deletion)
+TEST_WITH(a_recording_that_runs_ends_with_the_server_and_with_its_deletion, set_up, tear_down)
 {
     struct kap_recording rec;
     struct kap_error err;
@@ -217,7 +217,7 @@ TEST(a_recording_that_runs_ends_with_the_server_and_with_its_deletion)
     assert_int_equal(rec.status, KAP_RUN_FAILED);
 }
 
-TEST(a_damaged_recording_fails_the_replay)
+TEST_WITH(a_damaged_recording_fails_the_replay, set_up, tear_down)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/bad.srpl", t.dir);
     FILE *f = fopen(path, "w");
@@ -233,7 +233,7 @@ TEST(a_damaged_recording_fails_the_replay)
     STR_EQ(rep.error, "running replay: record 2: unable to parse 'broken': missing fields");
 }
 
-TEST(a_recording_ends_though_nothing_comes)
+TEST_WITH(a_recording_ends_though_nothing_comes, set_up, tear_down)
 {
     const struct kap_record_request rq = { .kind = KAP_RECORD_STREAM,
                                            .id = KAP_STR("quiet"),
@@ -254,16 +254,7 @@ TEST(a_recording_ends_though_nothing_comes)
     assert_int_equal(rec.status, KAP_RUN_FINISHED);
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(the_same_recording_gives_the_same_output),
-        CASE(what_is_known_survives_a_restart),
-        CASE(a_recording_that_runs_ends_with_the_server_and_with_its_deletion),
-        CASE(a_damaged_recording_fails_the_replay),
-        CASE(a_recording_ends_though_nothing_comes),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

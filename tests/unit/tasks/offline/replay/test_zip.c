@@ -82,7 +82,7 @@ static void add_noise(struct kap_buf *to, size_t n)
         kap_buf_addc(to, (char)((x = x * UINT64_C(6364136223846793005) + 1) >> 56));
 }
 
-TEST(an_archive_of_an_earlier_release_is_read)
+TEST_WITH(an_archive_of_an_earlier_release_is_read, set_up, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
@@ -91,7 +91,7 @@ TEST(an_archive_of_an_earlier_release_is_read)
     STR_EQ(kap_buf_str(&text), BATCH "||");
 }
 
-TEST(large_and_empty_members_come_back_from_one_private_file)
+TEST_WITH(large_and_empty_members_come_back_from_one_private_file, set_up, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf want = { 0 };
     KAP_AUTO_BUF struct kap_buf got = { 0 };
@@ -114,7 +114,7 @@ TEST(large_and_empty_members_come_back_from_one_private_file)
     assert_int_equal(count_files(), 1);
 }
 
-TEST(an_archive_may_have_no_members)
+TEST_WITH(an_archive_may_have_no_members, set_up, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_zip_writer *z;
@@ -125,7 +125,7 @@ TEST(an_archive_may_have_no_members)
     assert_int_equal(text.n, 0);
 }
 
-TEST(an_archive_that_is_cut_short_is_refused)
+TEST_WITH(an_archive_that_is_cut_short_is_refused, set_up, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
@@ -137,7 +137,7 @@ TEST(an_archive_that_is_cut_short_is_refused)
     }
 }
 
-TEST(wrong_data_checksums_and_sizes_are_refused)
+TEST_WITH(wrong_data_checksums_and_sizes_are_refused, set_up, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const size_t places[] = { DATA_AT, DATA_AT + 20, SUM_AT, SIZE_AT, SIZE_AT + 3 };
@@ -151,7 +151,7 @@ TEST(wrong_data_checksums_and_sizes_are_refused)
     assert_non_null(strstr(err.msg, "a member is packed by the unknown method 12"));
 }
 
-TEST(the_size_of_a_member_is_limited)
+TEST_WITH(the_size_of_a_member_is_limited, set_up, drop_test_dir)
 {
     struct kap_zip_writer *z;
     struct kap_error err;
@@ -162,7 +162,7 @@ TEST(the_size_of_a_member_is_limited)
     OK(kap_zip_finish(z, &err), &err);
 }
 
-TEST(the_number_of_members_is_limited)
+TEST_WITH(the_number_of_members_is_limited, set_up, drop_test_dir)
 {
     struct kap_zip_writer *w;
     struct kap_zip *z;
@@ -185,7 +185,7 @@ TEST(the_number_of_members_is_limited)
 }
 
 /* The disk is full while the data arrive, or only when the headers are added. */
-TEST(a_full_disk_is_an_error_and_leaves_no_second_file)
+TEST_WITH(a_full_disk_is_an_error_and_leaves_no_second_file, set_up, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf data = { 0 };
     add_noise(&data, 100000);
@@ -203,19 +203,7 @@ TEST(a_full_disk_is_an_error_and_leaves_no_second_file)
     }
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, drop_test_dir)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(an_archive_of_an_earlier_release_is_read),
-        CASE(large_and_empty_members_come_back_from_one_private_file),
-        CASE(an_archive_may_have_no_members),
-        CASE(an_archive_that_is_cut_short_is_refused),
-        CASE(wrong_data_checksums_and_sizes_are_refused),
-        CASE(the_size_of_a_member_is_limited),
-        CASE(the_number_of_members_is_limited),
-        CASE(a_full_disk_is_an_error_and_leaves_no_second_file),
-    };
-    return RUN_TESTS(tests);
+    return run_all_tests(NULL, NULL);
 }

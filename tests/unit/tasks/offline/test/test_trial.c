@@ -247,21 +247,7 @@ int main(void)
 {
     if (!mkdtemp(folder))
         return 1;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_as_expected_says_nothing),
-        cmocka_unit_test(a_difference_shows_lines_around_it),
-        cmocka_unit_test(an_update_changes_expectations_only),
-        cmocka_unit_test(an_update_keeps_remarks_and_line_ends),
-        cmocka_unit_test(nothing_leaves_the_process),
-        cmocka_unit_test(what_a_task_sends_itself_comes_back),
-        cmocka_unit_test(time_passes_without_data),
-        cmocka_unit_test(errors_of_nodes_are_expected_or_wrong),
-        cmocka_unit_test(recordings_are_data_too),
-        cmocka_unit_test(definitions_with_templates_and_vars),
-        cmocka_unit_test(mistakes_are_named),
-        cmocka_unit_test(cases_are_chosen_by_name),
-    };
-    const int failed = RUN_TESTS(tests);
+    const int failed = run_all_tests(NULL, NULL);
     KAP_AUTO_FREE char *command = kap_asprintf("rm -r %s", folder);
     return system(command) != 0 || failed; /* NOLINT(cert-env33-c) */
 }
