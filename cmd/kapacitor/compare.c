@@ -4,6 +4,7 @@
 #include "base/gotime.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "changes.h"
 #include "client/table.h"
 #include "commands.h"
@@ -12,7 +13,6 @@
 #include "server/registry.h"
 
 #include <stdio.h>
-#include <strings.h>
 
 #define LAST_NS (24 * KAP_HOUR)
 #define NEAR_NS (10 * KAP_S) /* times that differ by less are equal: batch tasks do not query at the same moment */
@@ -56,26 +56,17 @@ struct comparison {
     size_t n, cap, equal;
 };
 
-static bool is_url(const char *s)
-{
-    return strncasecmp(s, "http://", 7) == 0 || strncasecmp(s, "https://", 8) == 0;
-}
-
 /* "http://user:password@host:9092/?p=x" is host:9092. */
 static char *shown_name(const char *name)
 {
-    if (!is_url(name))
-        return kap_strdup(name);
-    const char *host = strstr(name, "://") + 3;
-    const size_t n = strcspn(host, "/?#");
-    const char *at = memrchr(host, '@', n);
-    return at ? kap_strndup(at + 1, n - (size_t)(at + 1 - host)) : kap_strndup(host, n);
+    const struct kap_str shown = kap_url_is_http(kap_str(name)) ? kap_url_split(kap_str(name)).address : kap_str(name);
+    return kap_strndup(shown.p, shown.n);
 }
 
 static enum kap_status open_side(struct side *s, int64_t from_ns, int64_t to_ns, struct kap_error *err)
 {
     s->shown = shown_name(s->name);
-    if (!is_url(s->name))
+    if (!kap_url_is_http(kap_str(s->name)))
         return changes_read(s->name, &s->all, err);
     KAP_TRY(kap_program_connect(s->name, false, &s->client, err));
     const enum kap_status st = changes_fetch(s->client, from_ns, to_ns, &s->all, err);

@@ -3,7 +3,9 @@
 #ifndef KAP_BASE_ESCAPE_H
 #define KAP_BASE_ESCAPE_H
 
+#include "base/base64.h"
 #include "base/buf.h"
+#include "base/percent.h"
 
 #ifdef __SSE2__
 #include <emmintrin.h>
@@ -90,14 +92,5 @@ static inline bool kap_escape_copy(char *to, struct kap_str s, const struct kap_
 }
 /* Adds s with its bytes replaced, up to the first one to stop at; returns how many were taken. */
 size_t kap_escape(struct kap_buf *b, struct kap_str s, const struct kap_escapes *how);
-
-/* application/x-www-form-urlencoded or a path segment, as Go's url.QueryEscape writes it. */
-void kap_url_escape(struct kap_buf *out, struct kap_str s);
-/* One segment of the path of a link. Letters of all languages stay as they are: clients that escape a link once more, as the stock one
- * does, then still find what has an ordinary name. */
-void kap_link_escape(struct kap_buf *out, struct kap_str segment);
-/* RFC 4648, section 5, without padding: as JSON Web Tokens have it. */
-void kap_base64url(struct kap_buf *out, struct kap_str s);
-void kap_base64(struct kap_buf *out, struct kap_str s); /* the usual one, section 4 */
 
 #endif

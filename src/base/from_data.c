@@ -1,6 +1,8 @@
 #include "base/from_data.h"
 
 #include "base/buf.h"
+#include "base/percent.h"
+#include "base/url.h"
 
 #include <strings.h>
 
@@ -99,7 +101,7 @@ struct kap_str kap_from_data_url(struct kap_str url, struct kap_str pattern, con
 {
     const char *action = memmem(pattern.p, pattern.n, "{{", 2);
     const size_t before = action ? (size_t)(action - pattern.p) : pattern.n, behind = after_last_action(pattern);
-    if (!action || !memmem(pattern.p, before, "://", 3) || url.n < before + behind)
+    if (!action || !kap_url_split(kap_strn(pattern.p, before)).has_scheme || url.n < before + behind)
         return url;
     const bool *is_data = find_values(url, before, url.n - behind, values, n, "/\\?#&%@.", arena);
     if (!is_data)
@@ -110,7 +112,7 @@ struct kap_str kap_from_data_url(struct kap_str url, struct kap_str pattern, con
         if (is_data[i] && c == '.' && is_dot_segment(url, i))
             kap_buf_addc(&out, '_');
         else if (is_data[i] && c && strchr("/\\?#&%@", c))
-            kap_buf_addf(&out, "%%%02X", (unsigned)c);
+            kap_percent_encode_byte(&out, c);
         else
             kap_buf_addc(&out, c);
     }

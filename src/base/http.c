@@ -1,10 +1,13 @@
 #include "base/http.h"
 
 #include "base/activity.h"
+#include "base/address.h"
 #include "base/blocked.h"
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/stopping.h"
+#include "base/url.h"
 
 #include <dirent.h>
 #include <pthread.h>
@@ -37,13 +40,8 @@ static struct kap_str direct_host(struct kap_str entry, const char *url)
 {
     if (entry.n > 2 && entry.p[0] == '*' && entry.p[1] == '.')
         entry = kap_strn(entry.p + 1, entry.n - 1);
-    const char *colon = memrchr(entry.p, ':', entry.n);
-    const bool has_port = colon && colon > entry.p && (colon[-1] == ']' || memchr(entry.p, ':', entry.n) == colon);
-    if (has_port && !is_port_of(kap_strn(colon + 1, (size_t)(entry.p + entry.n - colon) - 1), url))
-        return KAP_STR("");
-    if (has_port)
-        entry.n = (size_t)(colon - entry.p);
-    return entry.n > 2 && entry.p[0] == '[' && entry.p[entry.n - 1] == ']' ? kap_strn(entry.p + 1, entry.n - 2) : entry;
+    const struct kap_address a = kap_address_split_optional(entry);
+    return !a.has_port || is_port_of(a.port, url) ? a.name : KAP_STR("");
 }
 
 /* The hosts that are asked directly. */
@@ -164,16 +162,6 @@ void kap_http_set_up(CURL *h, struct kap_http_tls tls)
 
 /* --- URLs --- */
 
-/* Where a URL's path begins, or its query. */
-static size_t end_of_host(struct kap_str url)
-{
-    const char *p = memmem(url.p, url.n, "://", 3);
-    size_t i = p ? (size_t)(p - url.p) + 3 : 0;
-    while (i < url.n && url.p[i] != '/' && url.p[i] != '?')
-        i++;
-    return i;
-}
-
 static int is_cancelled(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
 {
     const _Atomic bool *cancel = ctx;
@@ -201,18 +189,13 @@ void kap_http_follow(CURL *h)
     curl_easy_setopt(h, CURLOPT_POSTREDIR, (long)(CURL_REDIR_POST_301 | CURL_REDIR_POST_302));
 }
 
-static bool begins(struct kap_str url, const char *scheme)
-{
-    return url.n > strlen(scheme) && strncasecmp(url.p, scheme, strlen(scheme)) == 0;
-}
-
 /* As libcurl reads the variables, and HTTP_PROXY too, which a CGI script could not trust. The line end of a secret's file is no part
  * of an address. */
-static void set_proxy(CURL *h, struct kap_str url)
+static void set_proxy(CURL *h, struct kap_str scheme)
 {
-    const char *given = begins(url, "http://")    ? environment("http_proxy", "HTTP_PROXY")
-                        : begins(url, "https://") ? environment("https_proxy", "HTTPS_PROXY")
-                                                  : NULL;
+    const char *given = kap_str_is_nocase(scheme, "http")    ? environment("http_proxy", "HTTP_PROXY")
+                        : kap_str_is_nocase(scheme, "https") ? environment("https_proxy", "HTTPS_PROXY")
+                                                             : NULL;
     const struct kap_str proxy = kap_str_trim(kap_str(given));
     KAP_AUTO_FREE char *address = proxy.n ? kap_strndup(proxy.p, proxy.n) : NULL;
     curl_easy_setopt(h, CURLOPT_PROXY, address);
@@ -222,22 +205,14 @@ void kap_http_url(CURL *h, struct kap_str url)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     url = kap_str_trim(url);
-    const size_t host = end_of_host(url);
-    kap_buf_addn(&b, url.p, host);
-    for (size_t i = host; i < url.n; i++) {
-        const unsigned char c = (unsigned char)url.p[i];
-        const bool fits = c > ' ' && c < 127 && !strchr("\"<>\\^`{|}", c) &&
-                          (c != '%' ||
-                           (i + 2 < url.n && kap_hex_digit(url.p[i + 1]) >= 0 && kap_hex_digit(url.p[i + 2]) >= 0));
-        if (fits)
-            kap_buf_addc(&b, (char)c);
-        else
-            kap_buf_addf(&b, "%%%02X", c);
-    }
+    const struct kap_url parts = kap_url_split(url);
+    kap_buf_addn(&b, url.p, url.n - parts.rest.n);
+    kap_percent_encode(&b, parts.rest, KAP_URL_UNRESERVED "!#$&'()*+,/:;=?@[]", KAP_PERCENT_KEEP_ESCAPES);
     curl_easy_setopt(h, CURLOPT_URL, b.p ? b.p : "");
-    set_proxy(h, kap_buf_str(&b));
+    set_proxy(h, parts.scheme);
     set_direct(h, b.p ? b.p : "");
-    if (begins(url, "http"))
+    /* libcurl also takes "host/path" and "http:/host" for HTTP. */
+    if (!kap_str_is(parts.scheme, "smtp") && !kap_str_is(parts.scheme, "smtps"))
         kap_blocked_guard(h);
 }
 

@@ -1,7 +1,9 @@
 sources += files(
     'activity.c',
     'actor.c',
+    'address.c',
     'arena.c',
+    'base64.c',
     'blocked.c',
     'buf.c',
     'cidr.c',
@@ -29,6 +31,7 @@ sources += files(
     'mem.c',
     'names.c',
     'number.c',
+    'percent.c',
     'pool.c',
     'power.c',
     'quarantine.c',

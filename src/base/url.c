@@ -1,8 +1,12 @@
 #include "base/url.h"
 
+#include "base/address.h"
 #include "base/text.h"
 
 #include <arpa/inet.h>
+
+#define BAD_SCHEME "the URL must begin with http:// or https://"
+#define BAD_PORT "the port of the URL must be a number from 1 to 65535"
 
 static bool is_letter(char c)
 {
@@ -25,10 +29,48 @@ static struct kap_str cut(struct kap_str *s, size_t n)
 static size_t length_before(struct kap_str s, const char *characters)
 {
     size_t n = 0;
-    while (n < s.n && !strchr(characters, s.p[n]))
+    while (n < s.n && !(s.p[n] && strchr(characters, s.p[n])))
         n++;
     return n;
 }
+
+static struct kap_url split_url(struct kap_str text, const char *address_ends)
+{
+    struct kap_str s = text.p ? text : KAP_STR("");
+    const char *slashes = memmem(s.p, s.n, "://", 3);
+    struct kap_url url = { .has_scheme = slashes != NULL };
+    url.scheme = cut(&s, slashes ? (size_t)(slashes - s.p) : 0);
+    (void)cut(&s, slashes ? 3 : 0);
+    url.address = cut(&s, length_before(s, address_ends));
+    url.rest = s;
+    url.path = cut(&s, length_before(s, "?#"));
+
+    const char *at = memrchr(url.address.p, '@', url.address.n);
+    url.login = cut(&url.address, at ? (size_t)(at - url.address.p) + 1 : 0);
+    url.password = kap_strn(url.login.p, at ? url.login.n - 1 : 0);
+    url.user = cut(&url.password, length_before(url.password, ":"));
+    url.has_password = url.password.n > 0;
+    (void)cut(&url.password, url.has_password);
+    return url;
+}
+
+struct kap_url kap_url_split(struct kap_str text)
+{
+    return split_url(text, "/?#");
+}
+
+struct kap_url kap_url_split_at_slash(struct kap_str text)
+{
+    return split_url(text, "/");
+}
+
+bool kap_url_is_http(struct kap_str text)
+{
+    const struct kap_str scheme = kap_url_split(text).scheme;
+    return kap_str_is_nocase(scheme, "http") || kap_str_is_nocase(scheme, "https");
+}
+
+/* --- validation --- */
 
 static enum kap_status check_characters(struct kap_str s, struct kap_error *err)
 {
@@ -71,17 +113,20 @@ static enum kap_status check_host(struct kap_str host, struct kap_error *err)
         const char *odd = kap_text_look_alike(rune);
         if (odd)
             return kap_fail(err, KAP_EINVAL, "the host of the URL contains %s", odd);
+        if (c == ':')
+            return kap_fail(err, KAP_EINVAL, BAD_PORT);
         if (rune < 0x80 && !is_letter(c) && !is_digit(c) && !strchr("-._", c))
             return kap_fail(err, KAP_EINVAL, "the host of the URL contains '%c'", c);
     }
     return KAP_OK;
 }
 
-static bool is_port(struct kap_str port)
+static bool is_scheme(struct kap_str s)
 {
-    int64_t number;
-    return port.n > 1 && port.p[0] == ':' && is_digit(port.p[1]) &&
-           kap_str_to_i64(kap_strn(port.p + 1, port.n - 1), &number) && number >= 1 && number <= 65535;
+    for (size_t i = 1; i < s.n; i++)
+        if (!is_letter(s.p[i]) && !is_digit(s.p[i]) && !strchr("+-.", s.p[i]))
+            return false;
+    return s.n && is_letter(s.p[0]);
 }
 
 /* A path or a query may contain another URL. One that follows a space, or a comma in the path, is a second item of a
@@ -98,41 +143,29 @@ static bool has_second_url(struct kap_str s)
     return false;
 }
 
-static enum kap_status read_authority(struct kap_str s, struct kap_url *url, struct kap_error *err)
+static enum kap_status check_authority(const struct kap_url *url, struct kap_error *err)
 {
-    const char *at = memrchr(s.p, '@', s.n);
-    url->login = cut(&s, at ? (size_t)(at - s.p) + 1 : 0);
-    const char *bracket = s.n && s.p[0] == '[' ? memchr(s.p, ']', s.n) : NULL;
-    url->host = cut(&s, bracket ? (size_t)(bracket - s.p) + 1 : length_before(s, ":"));
-    url->port = s;
+    const struct kap_address a = kap_address_split(url->address);
     if (memchr(url->login.p, ' ', url->login.n))
         return kap_fail(err, KAP_EINVAL, "the user or the password of the URL contains a space: write %%20");
-    if (at && memchr(url->login.p, '@', url->login.n) != at)
+    if (url->login.n && memchr(url->login.p, '@', url->login.n - 1))
         return kap_fail(err, KAP_EINVAL, "the user or the password of the URL contains '@': write %%40");
-    KAP_TRY(check_host(url->host, err));
-    if (url->port.n && !is_port(url->port))
-        return kap_fail(err, KAP_EINVAL, "the port of the URL must be a number from 1 to 65535");
+    KAP_TRY(check_host(a.host, err));
+    if (a.has_port && (kap_address_read_port(url->address) < 1 || !is_digit(a.port.p[0])))
+        return kap_fail(err, KAP_EINVAL, BAD_PORT);
     return KAP_OK;
 }
 
 enum kap_status kap_url_parse(struct kap_str text, struct kap_url *ret, struct kap_error *err)
 {
-    struct kap_str s = text.n ? kap_str_trim(text) : KAP_STR("");
-    struct kap_url url;
-    size_t n = 0;
+    const struct kap_str s = kap_str_trim(text);
+    const struct kap_url url = kap_url_split(s);
     KAP_TRY(check_characters(s, err));
-    while (n < s.n && (is_letter(s.p[n]) || (n > 0 && (is_digit(s.p[n]) || strchr("+-.", s.p[n])))))
-        n++;
-    url.scheme = cut(&s, n);
-    if (n == 0 || !kap_str_has_prefix(s, KAP_STR("://")))
-        return kap_fail(err, KAP_EINVAL, "the URL must begin with http:// or https://");
-    (void)cut(&s, 3);
-    const size_t authority = length_before(s, "/?#");
-    const char *at = memrchr(s.p, '@', authority); /* a password may contain a comma */
-    if (has_second_url(at ? kap_strn(at, s.n - (size_t)(at - s.p)) : s))
+    if (!is_scheme(url.scheme))
+        return kap_fail(err, KAP_EINVAL, BAD_SCHEME);
+    if (has_second_url(kap_strn(url.address.p, url.address.n + url.rest.n))) /* a password may contain a comma */
         return kap_fail(err, KAP_EINVAL, "the URL is followed by another one");
-    KAP_TRY(read_authority(cut(&s, authority), &url, err));
-    url.rest = s;
+    KAP_TRY(check_authority(&url, err));
     *ret = url;
     return KAP_OK;
 }
@@ -141,8 +174,8 @@ enum kap_status kap_url_parse_http(struct kap_str text, struct kap_url *ret, str
 {
     struct kap_url url;
     KAP_TRY(kap_url_parse(text, &url, err));
-    if (!kap_str_is_nocase(url.scheme, "http") && !kap_str_is_nocase(url.scheme, "https"))
-        return kap_fail(err, KAP_EINVAL, "the URL must begin with http:// or https://");
+    if (!kap_url_is_http(kap_str_trim(text)))
+        return kap_fail(err, KAP_EINVAL, BAD_SCHEME);
     *ret = url;
     return KAP_OK;
 }

@@ -1,5 +1,5 @@
-/* The parser of URLs that users type into the configuration and into definitions. It reads a URL to its last character
- * or refuses it. Ownership: the parts point into the text. Threads: pure functions. */
+/* The parser of URLs. Splitting takes any text, so that secrets are found in malformed URLs too, and changes no byte; libcurl's URL API
+ * does neither. Ownership: the parts point into the text. Threads: pure functions. */
 #ifndef KAP_BASE_URL_H
 #define KAP_BASE_URL_H
 
@@ -8,15 +8,25 @@
 
 #define KAP_HTTP_BASE "/kapacitor/v1" /* Each path of the server's own API begins with it. */
 
+/* The text consists of the scheme with "://", the login, the address and the rest. */
 struct kap_url {
-    struct kap_str scheme; /* in the letter case of the text */
-    struct kap_str login;  /* "user:password@", or empty */
-    struct kap_str host;   /* an IPv6 address has its brackets */
-    struct kap_str port;   /* ":8080", or empty */
-    struct kap_str rest;   /* path, query and fragment */
+    bool has_scheme, has_password; /* also if they are empty */
+    struct kap_str scheme;         /* all that precedes the first "://" */
+    struct kap_str login;          /* "user:password@", or empty */
+    struct kap_str user, password; /* of the login, still percent-encoded */
+    struct kap_str address;        /* "host" or "host:port", for base/address.h */
+    struct kap_str rest;           /* path, query and fragment */
+    struct kap_str path;           /* the beginning of the rest */
 };
 
-/* White space around the text is ignored. The path and the query may contain spaces, which kap_http_url() encodes.
+struct kap_url kap_url_split(struct kap_str text);
+/* The same, but only '/' ends the address: the password may contain '?' and '#'. */
+struct kap_url kap_url_split_at_slash(struct kap_str text);
+/* Does the text begin with http:// or https://, in any letter case? */
+bool kap_url_is_http(struct kap_str text);
+
+/* For URLs that users type: reads the text to its last character, or refuses it.
+ * White space around the text is ignored. The path and the query may contain spaces, which kap_http_url() encodes.
  * Messages do not quote the text, because a URL may contain a secret. */
 enum kap_status kap_url_parse(struct kap_str text, struct kap_url *ret, struct kap_error *err);
 /* The same, and the scheme must be http or https. */

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/http.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/url.h"
 
 #include <curl/curl.h>
@@ -32,7 +33,7 @@ static char *base_of(struct kap_str url)
 enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err)
 {
     url += strspn(url, " \t\r\n"); /* of a secret's file, say */
-    if (strncasecmp(url, "http://", 7) != 0 && strncasecmp(url, "https://", 8) != 0)
+    if (!kap_url_is_http(kap_str(url)))
         return kap_fail(err, KAP_EINVAL, "invalid URL \"%s\": it must be http://host:port or https://host:port", url);
     struct kap_client *c = KAP_NEW(struct kap_client);
     const size_t n = strcspn(url, "?");
@@ -69,13 +70,7 @@ void kap_client_free(struct kap_client *c)
 
 void kap_client_escape(struct kap_buf *out, const char *s)
 {
-    for (; *s; s++) {
-        const char u = (char)(*s | 0x20);
-        if ((u >= 'a' && u <= 'z') || (*s >= '0' && *s <= '9') || strchr("-._~", *s))
-            kap_buf_addc(out, *s);
-        else
-            kap_buf_addf(out, "%%%02X", (unsigned char)*s);
-    }
+    kap_url_escape_part(out, kap_str(s));
 }
 
 static size_t receive(char *p, size_t size, size_t n, void *ctx)

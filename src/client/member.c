@@ -1,12 +1,12 @@
 #include "client/member.h"
 
+#include "base/address.h"
 #include "base/mem.h"
 
 static bool is_host_of(const char *name, const char *address)
 {
-    const char *colon = strrchr(address, ':');
-    const size_t n = strlen(name);
-    return colon && (size_t)(colon - address) == n && memcmp(address, name, n) == 0;
+    const struct kap_address a = kap_address_split(kap_str(address));
+    return a.has_port && kap_str_is(a.host, name);
 }
 
 static bool is_called(const json_t *member, const char *name)

@@ -1,6 +1,7 @@
 /* The sections that there are, and the configuration as a whole. */
 #include "config/config.h"
 
+#include "base/address.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/internal.h"
@@ -302,11 +303,6 @@ void kap_config_advertise(struct kap_str advertise, struct kap_str bind, struct 
         kap_buf_add(out, advertise);
         return;
     }
-    size_t colon = bind.n;
-    while (colon > 0 && bind.p[colon - 1] != ':')
-        colon--;
-    const bool is_ipv6 = hostname.n > 0 && hostname.p[0] != '[' && memchr(hostname.p, ':', hostname.n) != NULL;
-    kap_buf_addf(out, is_ipv6 ? "[%.*s]" : "%.*s", KAP_STR_ARG(hostname));
-    if (colon > 0)
-        kap_buf_addf(out, ":%.*s", (int)(bind.n - colon), bind.p + colon);
+    const struct kap_address a = kap_address_split(bind);
+    kap_buf_addf(out, KAP_HOST_FORMAT "%s%.*s", KAP_HOST_ARG(hostname), a.has_port ? ":" : "", KAP_STR_ARG(a.port));
 }

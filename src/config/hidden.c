@@ -2,6 +2,7 @@
  * KAP_CONFIG_HIDDEN in its place. */
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "config/internal.h"
 
 #include <strings.h>
@@ -16,20 +17,6 @@ static bool is_credential(struct kap_str name)
     for (size_t i = 0; i < KAP_COUNT(parts) && !found; i++)
         found = strcasestr(text, parts[i]) != NULL;
     return found;
-}
-
-/* "user:password@host" */
-static void add_authority(struct kap_buf *out, struct kap_str s)
-{
-    const char *at = s.n ? memrchr(s.p, '@', s.n) : NULL;
-    const char *colon = at ? memchr(s.p, ':', (size_t)(at - s.p)) : NULL;
-    if (!colon) {
-        kap_buf_add(out, s);
-        return;
-    }
-    kap_buf_addn(out, s.p, (size_t)(colon + 1 - s.p));
-    kap_buf_adds(out, KAP_CONFIG_HIDDEN);
-    kap_buf_addn(out, at, (size_t)(s.p + s.n - at));
 }
 
 /* "?a=b&token=secret" */
@@ -51,22 +38,17 @@ static void add_query(struct kap_buf *out, struct kap_str s)
 
 void kap_config_hide(struct kap_str value, struct kap_buf *out)
 {
-    const char *slashes = value.n ? memmem(value.p, value.n, "://", 3) : NULL;
-    if (!slashes) {
+    const struct kap_url url = kap_url_split(value);
+    if (!url.has_scheme) {
         kap_buf_add(out, value);
         return;
     }
-    const size_t scheme = (size_t)(slashes + 3 - value.p);
-    size_t host = scheme;
-    while (host < value.n && value.p[host] != '/' && value.p[host] != '?' && value.p[host] != '#')
-        host++;
-    size_t path = host;
-    while (path < value.n && value.p[path] != '?')
-        path++;
-    kap_buf_addn(out, value.p, scheme);
-    add_authority(out, kap_strn(value.p + scheme, host - scheme));
-    kap_buf_addn(out, value.p + host, path - host);
-    add_query(out, kap_strn(value.p + path, value.n - path));
+    const char *end = value.p + value.n, *mark = memchr(url.rest.p, '?', url.rest.n); /* also in a fragment */
+    const char *query = mark ? mark : end;
+    kap_buf_addn(out, value.p, (size_t)((url.has_password ? url.password.p : url.address.p) - value.p));
+    kap_buf_adds(out, url.has_password ? KAP_CONFIG_HIDDEN "@" : "");
+    kap_buf_addn(out, url.address.p, (size_t)(query - url.address.p));
+    add_query(out, kap_strn(query, (size_t)(end - query)));
 }
 
 bool kap_config_hides_entry(const struct kap_prop *table, struct kap_str name)

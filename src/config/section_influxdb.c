@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/size.h"
+#include "base/url.h"
 
 #include <ctype.h>
 
@@ -85,8 +86,7 @@ static enum kap_status check_influxdb(const void *config, struct kap_error *err)
     if (c->urls.n == 0)
         return kap_fail(err, KAP_EINVAL, "must specify at least one InfluxDB URL");
     for (size_t i = 0; i < c->urls.n; i++)
-        if (!kap_str_has_prefix(c->urls.v[i], KAP_STR("http://")) &&
-            !kap_str_has_prefix(c->urls.v[i], KAP_STR("https://")))
+        if (!kap_url_is_http(c->urls.v[i]))
             return kap_fail(err, KAP_EINVAL,
                             "Unsupported protocol scheme: %.*s, your address must start with http:// or https://",
                             KAP_STR_ARG(c->urls.v[i]));

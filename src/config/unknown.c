@@ -1,4 +1,5 @@
 /* What a file says that this server does not know: mistakes, and keys of other versions. */
+#include "base/address.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/internal.h"
@@ -123,12 +124,9 @@ void kap_config_unknown_section(struct kap_config *c, const struct kap_toml_pair
 void kap_config_look_at_hostname(struct kap_config *c)
 {
     const struct kap_config_root *root = kap_config_section(c, "");
-    size_t colons = 0, others = 0;
-    for (size_t i = 0; i < root->hostname.n; i++) {
-        colons += root->hostname.p[i] == ':';
-        others += root->hostname.p[i] == '/' || root->hostname.p[i] == ' ';
-    }
-    if (others || colons == 1) /* an IPv6 address has more */
+    const struct kap_str name = root->hostname;
+    if (name.n &&
+        (memchr(name.p, '/', name.n) || memchr(name.p, ' ', name.n) || kap_address_split_optional(name).has_port))
         kap_config_note(
             c, KAP_LOG_WARN,
             "hostname \"%.*s\" is no name by which others reach this server: write it without scheme and port",

@@ -8,8 +8,7 @@
 static struct kap_str scheme_of(struct kap_str calendar)
 {
     const struct kap_str s = kap_str_trim(calendar);
-    const char *end = s.n ? memmem(s.p, s.n, "://", 3) : NULL;
-    return end && s.p[0] != '/' ? kap_strn(s.p, (size_t)(end - s.p)) : KAP_STR("");
+    return s.n && s.p[0] != '/' ? kap_url_split(s).scheme : KAP_STR("");
 }
 
 static bool is_webcal(struct kap_str scheme)
@@ -19,8 +18,7 @@ static bool is_webcal(struct kap_str scheme)
 
 bool oncall_is_url(struct kap_str calendar)
 {
-    const struct kap_str scheme = scheme_of(calendar);
-    return kap_str_is_nocase(scheme, "http") || kap_str_is_nocase(scheme, "https") || is_webcal(scheme);
+    return kap_url_is_http(kap_str_trim(calendar)) || is_webcal(scheme_of(calendar));
 }
 
 enum kap_status kap_calendar_source_check(struct kap_str calendar, struct kap_error *err)
@@ -44,6 +42,6 @@ void kap_calendar_source_hide(struct kap_str calendar, struct kap_buf *out)
 {
     struct kap_url url;
     if (kap_url_parse(calendar, &url, NULL) == KAP_OK)
-        kap_buf_addf(out, "%.*s://%.*s%.*s/", KAP_STR_ARG(url.scheme), KAP_STR_ARG(url.host), KAP_STR_ARG(url.port));
+        kap_buf_addf(out, "%.*s://%.*s/", KAP_STR_ARG(url.scheme), KAP_STR_ARG(url.address));
     kap_buf_adds(out, KAP_CONFIG_HIDDEN);
 }

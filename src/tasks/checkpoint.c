@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "storage/damage.h"
 #include "base/version.h"
 
@@ -29,15 +30,7 @@ static enum kap_status fail_errno(struct kap_error *err, const char *what, const
 static char *path_of(const char *dir, struct kap_str task, const char *suffix)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
-    for (size_t i = 0; i < task.n; i++) {
-        const unsigned char c = (unsigned char)task.p[i];
-        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-                           c == '_';
-        if (plain)
-            kap_buf_addc(&name, (char)c);
-        else
-            kap_buf_addf(&name, "%%%02X", c);
-    }
+    kap_percent_encode(&name, task, "-_", 0);
     if (name.n > NAME_MAX_BYTES) {
         name.n = NAME_KEPT_BYTES;
         kap_buf_addf(&name, "~%016llx", (unsigned long long)kap_str_hash(task));

@@ -7,28 +7,18 @@
  * are. Members of releases without versions drop them; members that have them add them again. */
 #include "tasks/internal.h"
 
-#include "base/escape.h"
+#include "base/base64.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 
-#include <openssl/evp.h>
 #include <zlib.h>
 
 #define FORMAT "1 "
 enum { NOTE_BYTES = 1000, NAME_BYTES = 200, ARRAY_BYTES = 4 << 20, PACKED_BYTES = 128 << 10 };
 
 /* --- the packed text --- */
-
-static struct kap_str base64_of(struct kap_str text, struct kap_buf *to)
-{
-    const int n = text.n <= INT32_MAX ? EVP_DecodeBlock((unsigned char *)kap_buf_reserve(to, text.n + 1),
-                                                        (const unsigned char *)text.p, (int)text.n)
-                                      : -1;
-    to->n = n > 0 ? (size_t)n : 0; /* zeros of the padding may follow, which zlib does not read */
-    return kap_buf_str(to);
-}
 
 /* False: it is of a later format, or damaged. */
 static bool unpack(struct kap_str stored, json_t **ret)
@@ -44,9 +34,10 @@ static bool unpack(struct kap_str stored, json_t **ret)
     uLongf size = strtoul(stored.p + head, &end, 10);
     if (*end != ' ' || size == 0 || size > ARRAY_BYTES)
         return false;
-    const struct kap_str from = base64_of(kap_strn(end + 1, stored.n - (size_t)(end + 1 - stored.p)), &packed);
+    if (!kap_base64_decode(&packed, kap_strn(end + 1, stored.n - (size_t)(end + 1 - stored.p))))
+        return false;
     KAP_AUTO_FREE char *text = kap_alloc(size);
-    if (uncompress((Bytef *)text, &size, (const Bytef *)from.p, from.n) == Z_OK)
+    if (uncompress((Bytef *)text, &size, (const Bytef *)packed.p, packed.n) == Z_OK)
         *ret = json_loadb(text, size, JSON_ALLOW_NUL, NULL);
     if (json_is_array(*ret))
         return true;

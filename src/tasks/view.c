@@ -2,10 +2,10 @@
 #include "tasks/internal.h"
 
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "base/percent.h"
 #include "lang/pipeline/dot.h"
 #include "tasks/activity.h"
 

@@ -1,8 +1,8 @@
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
-#include "base/escape.h"
 #include "alerts/handlers/util.h"
+#include "base/percent.h"
 
 /* HipChat ended in 2019; kept for replacements that support its API. */
 

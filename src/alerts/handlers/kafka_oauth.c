@@ -2,9 +2,9 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/blocked.h"
 #include "base/http.h"
+#include "base/percent.h"
 
 #include <curl/curl.h>
 

@@ -1,12 +1,15 @@
 #include "alerts/notify/spec.h"
+#include "base/address.h"
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/text.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/mqtt_session.h"
 #include "alerts/handlers/util.h"
+#include "base/url.h"
 
 #define TIMEOUT_NS (10 * KAP_S)
 
@@ -92,34 +95,16 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
 /* --- one message, one connection --- */
 
 struct address {
-    const char *host, *username, *password; /* NULL: the URL names none */
-    int port;
+    const char *host_port;
+    const char *username, *password; /* NULL: the URL names none */
     bool tls, websocket;
     struct kap_str path; /* of a WebSocket, "/mqtt" */
 };
 
-/* "host:port" or "[::1]:port"; without a port the usual one stays. */
-static bool split_host(struct kap_str rest, struct kap_arena *arena, struct address *a)
-{
-    const char *end = rest.n && *rest.p == '[' ? memchr(rest.p, ']', rest.n) : NULL;
-    const struct kap_str host = end ? kap_strn(rest.p + 1, (size_t)(end - rest.p) - 1) : rest;
-    const size_t past = end ? host.n + 2 : 0;
-    const char *colon = memchr(rest.p + past, ':', rest.n - past);
-    int64_t port = a->port;
-    if (colon && !kap_str_to_i64(kap_strn(colon + 1, (size_t)(rest.p + rest.n - colon) - 1), &port))
-        return false;
-    a->host = kap_cstr(arena, colon && !end ? kap_strn(rest.p, (size_t)(colon - rest.p)) : host);
-    a->port = (int)port;
-    return *a->host && port > 0 && port < 65536;
-}
-
 /* "tcp://user:password@host:port/"; false: not of that form. */
-static bool split_url(struct kap_str url, struct kap_arena *arena, struct address *a)
+static bool read_url(struct kap_str text, struct kap_arena *arena, struct address *a)
 {
-    const char *p = memmem(url.p, url.n, "://", 3);
-    if (!p)
-        return false;
-    const struct kap_str scheme = kap_strn(url.p, (size_t)(p - url.p));
+    const struct kap_url url = kap_url_split_at_slash(kap_str_trim(text));
     static const struct {
         const char *name;
         int port;
@@ -128,24 +113,19 @@ static bool split_url(struct kap_str url, struct kap_arena *arena, struct addres
                     { "tls", 8883, true },     { "mqtts", 8883, true }, { "ws", 80, false, true },
                     { "wss", 443, true, true } };
     size_t i = 0;
-    while (i < KAP_COUNT(schemes) && !kap_str_is_nocase(scheme, schemes[i].name))
+    while (i < KAP_COUNT(schemes) && !kap_str_is_nocase(url.scheme, schemes[i].name))
         i++;
     if (i == KAP_COUNT(schemes))
         return false;
-    *a = (struct address){ .tls = schemes[i].tls, .port = schemes[i].port, .websocket = schemes[i].websocket };
-    struct kap_str rest = kap_strn(p + 3, (size_t)(url.p + url.n - p - 3));
-    const char *slash = memchr(rest.p, '/', rest.n);
-    a->path = slash ? kap_strn(slash, (size_t)(rest.p + rest.n - slash)) : KAP_STR("/");
-    rest.n = slash ? (size_t)(slash - rest.p) : rest.n;
-    const char *at = memrchr(rest.p, '@', rest.n);
-    if (at) {
-        const struct kap_str user = kap_strn(rest.p, (size_t)(at - rest.p));
-        const char *colon = memchr(user.p, ':', user.n);
-        a->username = kap_cstr(arena, colon ? kap_strn(user.p, (size_t)(colon - user.p)) : user);
-        a->password = colon ? kap_cstr(arena, kap_strn(colon + 1, (size_t)(at - colon) - 1)) : "";
-        rest = kap_strn(at + 1, rest.n - user.n - 1);
-    }
-    return split_host(rest, arena, a);
+    const struct kap_address given = kap_address_split(url.address);
+    const int port = given.has_port ? kap_address_read_port(url.address) : schemes[i].port;
+    *a = (struct address){ .host_port = kap_arena_printf(arena, KAP_HOST_FORMAT ":%d", KAP_HOST_ARG(given.name), port),
+                           .username = url.login.n ? kap_percent_decode(arena, url.user, 0).p : NULL,
+                           .password = url.login.n ? kap_percent_decode(arena, url.password, 0).p : NULL,
+                           .tls = schemes[i].tls,
+                           .websocket = schemes[i].websocket,
+                           .path = kap_or(url.rest, KAP_STR("/")) };
+    return given.name.n && !kap_host_needs_brackets(given.host) && port > 0;
 }
 
 #define BAD_URL "the url must be tcp://host:port, ssl://host:port, ws://host:port/path or wss://host:port/path"
@@ -154,7 +134,7 @@ static const char *foresee(const void *options, const void *config)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct address address;
-    return !config || split_url(((const struct config *)config)->url, arena, &address) ? NULL : BAD_URL;
+    return !config || read_url(((const struct config *)config)->url, arena, &address) ? NULL : BAD_URL;
 }
 
 /* Wildcards, control characters and noncharacters are no part of a topic name (MQTT 3.1.1, 1.5.3 and 4.7.1). */
@@ -213,10 +193,10 @@ static const char *client_id(const struct config *c, const struct kap_handler_en
 }
 
 static struct kap_mqtt_broker broker_of(const struct config *c, const struct address *a,
-                                        const struct kap_handler_env *env, struct kap_arena *arena)
+                                        const struct kap_handler_env *env)
 {
     const struct kap_channel_options channel = {
-        .address = kap_arena_printf(arena, strchr(a->host, ':') ? "[%s]:%d" : "%s:%d", a->host, a->port),
+        .address = a->host_port,
         .tls = a->tls,
         .is_http = a->websocket,
         .ca_file = c->ssl_ca.n ? c->ssl_ca.p : NULL,
@@ -237,14 +217,14 @@ static enum kap_verdict send(const void *options, const struct kap_handler_env *
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str topic;
     struct address address;
-    if (!split_url(c->url, arena, &address)) {
+    if (!read_url(c->url, arena, &address)) {
         kap_fail(err, KAP_EINVAL, "mqtt: %s", BAD_URL);
         return KAP_GIVE_UP;
     }
     if (kap_event_render("topic", o->topic, ev, env, arena, &topic, err) != KAP_OK)
         return KAP_GIVE_UP;
     kap_say(env, ev->message);
-    const struct kap_mqtt_broker broker = broker_of(c, &address, env, arena);
+    const struct kap_mqtt_broker broker = broker_of(c, &address, env);
     const struct kap_mqtt_message msg = { .client_id = client_id(c, env, arena),
                                           .username = c->username.n ? c->username.p : address.username,
                                           .password = c->username.n ? c->password.p : address.password,

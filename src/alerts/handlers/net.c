@@ -1,5 +1,6 @@
 #include "alerts/handlers/net.h"
 
+#include "base/address.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/stopping.h"
@@ -111,24 +112,13 @@ static void read_answer(int fd, int64_t until_ns, struct kap_buf *answer)
     kap_buf_addn(answer, chunk, n > 0 ? (size_t)n : 0);
 }
 
-static enum kap_status split(struct kap_str address, char **host, char **port, struct kap_error *err)
-{
-    const char *colon = memrchr(address.p, ':', address.n);
-    if (!colon)
-        return kap_fail(err, KAP_EINVAL, "dial tcp: address %.*s: missing port in address", KAP_STR_ARG(address));
-    struct kap_str h = kap_strn(address.p, (size_t)(colon - address.p));
-    const struct kap_str p = kap_strn(colon + 1, (size_t)(address.p + address.n - colon - 1));
-    if (h.n >= 2 && h.p[0] == '[' && h.p[h.n - 1] == ']')
-        h = kap_strn(h.p + 1, h.n - 2);
-    *host = kap_strndup(h.n ? h.p : "localhost", h.n ? h.n : strlen("localhost"));
-    *port = kap_strndup(p.p, p.n);
-    return KAP_OK;
-}
-
 enum kap_status kap_tcp_ask(const struct kap_tcp_call *call, struct kap_buf *answer, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *host = NULL, *port = NULL;
-    KAP_TRY(split(call->address, &host, &port, err));
+    const struct kap_address to = kap_address_split(call->address);
+    if (!to.has_port)
+        return kap_fail(err, KAP_EINVAL, "dial tcp: address %.*s: missing port in address", KAP_STR_ARG(call->address));
+    KAP_AUTO_FREE char *host = to.name.n ? kap_strndup(to.name.p, to.name.n) : kap_strdup("localhost");
+    KAP_AUTO_FREE char *port = kap_strndup(to.port.p, to.port.n);
     const int64_t until_ns = mono_ns() + call->timeout_ns;
     const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
     struct addrinfo *all;

@@ -2,6 +2,7 @@
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 #include "base/text.h"
+#include "base/url.h"
 
 /* https://docs.ntfy.sh/publish/#publish-as-json. A message of 4,096 bytes becomes an attachment, which a server refuses by default,
  * and a request of 8,192 bytes is refused. */
@@ -63,16 +64,14 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
 /* The server of a URL that was copied with its topic: ntfy is always at the root of its host. */
 static struct kap_str server_of(struct kap_str url, struct kap_str *topic)
 {
-    const char *host = memmem(url.p, url.n, "://", 3);
-    const size_t from = host ? (size_t)(host - url.p) + 3 : 0;
-    const char *slash = memchr(url.p + from, '/', url.n - from);
-    struct kap_str path = slash ? kap_strn(slash + 1, (size_t)(url.p + url.n - slash) - 1) : KAP_STR("");
+    const struct kap_str rest = kap_url_split_at_slash(url).rest;
+    struct kap_str path = rest.n ? kap_strn(rest.p + 1, rest.n - 1) : rest;
     while (path.n && path.p[path.n - 1] == '/')
         path.n--;
     if (path.n == 0)
         return url;
     *topic = kap_or(*topic, path);
-    return kap_strn(url.p, (size_t)(slash - url.p));
+    return kap_strn(url.p, url.n - rest.n);
 }
 
 /* https://docs.ntfy.sh/publish/#action-buttons. Answers are sent from the phone, without a browser. The notification itself

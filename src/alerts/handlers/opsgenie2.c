@@ -1,9 +1,8 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/opsgenie2.h"
+#include "base/base64.h"
 #include "base/json_member.h"
-
-#include <openssl/evp.h>
 
 /* Limits: https://docs.opsgenie.com/docs/alerts-and-alert-fields */
 enum { MESSAGE_CHARS = 130, KEY_CHARS = 512, TEXT_CHARS = 15000, DETAILS_CHARS = 8000, NOTE_CHARS = 25000 };
@@ -56,11 +55,10 @@ static void config_init(void *config)
 /* RFC 4648 section 5, with padding. */
 static struct kap_str url_base64(struct kap_str s, struct kap_arena *arena)
 {
-    char *out = kap_arena_alloc(arena, (s.n + 2) / 3 * 4 + 1);
-    EVP_EncodeBlock((unsigned char *)out, (const unsigned char *)s.p, (int)s.n);
-    for (char *p = out; *p; p++)
-        *p = (char)(*p == '+' ? '-' : *p == '/' ? '_' : *p);
-    return kap_str(out);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_base64url(&text, s);
+    kap_base64_pad(&text, s.n);
+    return kap_arena_str(arena, kap_buf_str(&text));
 }
 
 static bool known_action(struct kap_str action)

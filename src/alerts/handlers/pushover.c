@@ -1,5 +1,5 @@
 #include "base/duration.h"
-#include "base/escape.h"
+#include "base/percent.h"
 #include "base/text.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"

@@ -1,12 +1,13 @@
 #include "alerts/notify/sendable.h"
+#include "base/address.h"
 #include "base/clock.h"
 #include "base/duration.h"
-#include "base/escape.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/mail.h"
 #include "alerts/handlers/smtp_session.h"
 #include "alerts/handlers/util.h"
+#include "base/percent.h"
 
 #include <arpa/inet.h>
 #include <netdb.h>
@@ -144,9 +145,7 @@ static const char *full_name(struct kap_arena *arena)
 static const char *own_name(struct kap_str hostname, struct kap_arena *arena)
 {
     unsigned char address[sizeof(struct in6_addr)];
-    const bool in_brackets = hostname.n > 2 && hostname.p[0] == '[' && hostname.p[hostname.n - 1] == ']';
-    if (in_brackets)
-        hostname = kap_strn(hostname.p + 1, hostname.n - 2);
+    hostname = kap_address_split_optional(hostname).name;
     const bool is_full = hostname.n && (memchr(hostname.p, '.', hostname.n) || memchr(hostname.p, ':', hostname.n));
     const char *name = is_full ? kap_arena_str(arena, hostname).p : full_name(arena);
     if (!name)
@@ -161,13 +160,11 @@ static const char *own_name(struct kap_str hostname, struct kap_arena *arena)
 static struct kap_smtp_server server_of(const struct config *c, const struct kap_handler_env *env,
                                         struct kap_arena *arena)
 {
-    const bool bare_ipv6 = memchr(c->host.p, ':', c->host.n) && *c->host.p != '[';
     KAP_AUTO_BUF struct kap_buf name = { 0 }; /* libcurl takes it from the URL's path */
     kap_url_escape(&name, kap_str(own_name(env->hostname, arena)));
     return (struct kap_smtp_server){
-        .url = kap_str(kap_arena_printf(arena, bare_ipv6 ? "%s://[%.*s]:%d/%.*s" : "%s://%.*s:%d/%.*s",
-                                        c->port == 465 ? "smtps" : "smtp", KAP_STR_ARG(c->host), (int)c->port,
-                                        KAP_STR_ARG(kap_buf_str(&name)))),
+        .url = kap_str(kap_arena_printf(arena, "%s://" KAP_HOST_FORMAT ":%d/%.*s", c->port == 465 ? "smtps" : "smtp",
+                                        KAP_HOST_ARG(c->host), (int)c->port, KAP_STR_ARG(kap_buf_str(&name)))),
         .username = c->username,
         .password = c->password,
         .from = kap_mail_address(c->from),

@@ -3,6 +3,7 @@
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/markup.h"
 #include "alerts/handlers/util.h"
+#include "base/percent.h"
 
 #include <stdio.h>
 
@@ -156,7 +157,7 @@ static void add_link(struct kap_buf *out, struct kap_str url, struct kap_str mod
     kap_buf_addf(out, "\n%s", quote);
     for (size_t i = 0; i < url.n; i++) {
         if (mode.n && strchr("`\\<>", url.p[i]))
-            kap_buf_addf(out, "%%%02X", (unsigned char)url.p[i]);
+            kap_percent_encode_byte(out, url.p[i]);
         else if (is_html && url.p[i] == '&')
             kap_buf_adds(out, "&amp;");
         else

@@ -2,6 +2,7 @@
 
 #include "alerts/notify/spec.h"
 #include "base/number.h"
+#include "base/percent.h"
 
 /* --- templates --- */
 
@@ -121,12 +122,6 @@ void kap_body_replace(struct kap_http_out *out, const json_t *tree, struct kap_a
     free(text);
 }
 
-/* Letters, digits, and those of `also`. */
-static bool is_plain(unsigned char c, const char *also)
-{
-    return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c && strchr(also, c));
-}
-
 struct kap_str kap_url_join(struct kap_arena *arena, struct kap_str url, struct kap_str segment)
 {
     while (url.n && url.p[url.n - 1] == '/')
@@ -135,13 +130,7 @@ struct kap_str kap_url_join(struct kap_arena *arena, struct kap_str url, struct 
     kap_buf_add(&b, url);
     if (segment.n)
         kap_buf_addc(&b, '/');
-    for (size_t i = 0; i < segment.n; i++) {
-        const unsigned char c = (unsigned char)segment.p[i];
-        if (is_plain(c, "-_.~$&+,/:;=@"))
-            kap_buf_addc(&b, (char)c);
-        else
-            kap_buf_addf(&b, "%%%02X", c);
-    }
+    kap_percent_encode(&b, segment, KAP_URL_UNRESERVED "$&+,/:;=@", 0);
     return kap_arena_str(arena, kap_buf_str(&b));
 }
 

@@ -1,7 +1,7 @@
 #include "alerts/handlers/websocket.h"
 
+#include "base/base64.h"
 #include "base/buf.h"
-#include "base/escape.h"
 #include "base/mem.h"
 #include "base/random.h"
 

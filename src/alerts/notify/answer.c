@@ -1,6 +1,6 @@
 #include "alerts/notify/answer.h"
 
-#include "base/escape.h"
+#include "base/base64.h"
 #include "base/mem.h"
 
 #include <ctype.h>
@@ -89,15 +89,11 @@ static bool is_token_char(char c)
 
 static bool decode(struct kap_str token, unsigned char ret[BYTES])
 {
-    unsigned char text[KAP_ANSWER_TOKEN];
-    if (token.n != KAP_ANSWER_TOKEN)
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+    if (token.n != KAP_ANSWER_TOKEN || !kap_base64url_decode(&bytes, token))
         return false;
-    for (size_t i = 0; i < token.n; i++) {
-        if (!is_token_char(token.p[i]))
-            return false;
-        text[i] = (unsigned char)(token.p[i] == '-' ? '+' : token.p[i] == '_' ? '/' : token.p[i]);
-    }
-    return EVP_DecodeBlock(ret, text, sizeof text) == BYTES;
+    memcpy(ret, bytes.p, BYTES);
+    return true;
 }
 
 bool kap_answer_read(struct kap_str token, struct kap_answer *ret)

@@ -4,6 +4,7 @@
 #include "alerts/notify/sendable.h"
 #include "alerts/notify/sent.h"
 #include "alerts/notify/service.h"
+#include "base/address.h"
 #include "base/blocked.h"
 #include "base/clock.h"
 #include "base/http.h"
@@ -12,6 +13,7 @@
 #include "base/mem.h"
 #include "base/shadow.h"
 #include "base/timeouts.h"
+#include "base/url.h"
 #include "base/version.h"
 
 #include <jansson.h>
@@ -265,26 +267,6 @@ void kap_http_send_free(struct kap_http_send *s)
     kap_free(s);
 }
 
-/* "http://user:pw@host:port" of a URL without user and password. */
-static struct kap_str shown_host(struct kap_str url, struct kap_arena *arena)
-{
-    const char *p = memmem(url.p, url.n, "://", 3);
-    if (!p)
-        return KAP_STR("(no URL)");
-    p += 3;
-    struct kap_str rest = kap_strn(p, (size_t)(url.p + url.n - p));
-    for (size_t i = 0; i < rest.n; i++) {
-        if (rest.p[i] == '/' || rest.p[i] == '?' || rest.p[i] == '#') {
-            rest.n = i;
-            break;
-        }
-    }
-    const char *at = memrchr(rest.p, '@', rest.n);
-    if (at)
-        rest = kap_strn(at + 1, (size_t)(rest.p + rest.n - at - 1));
-    return kap_arena_str(arena, rest);
-}
-
 /* --- evaluating the response --- */
 
 /* 303 means that the event was accepted and names a page with more information. A response with the time of a retry is
@@ -393,7 +375,8 @@ static bool may_have_arrived(const struct kap_http_send *s, CURLcode code)
 enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,
                                      struct kap_error *err)
 {
-    const struct kap_str host = shown_host(s->out.url, s->arena);
+    const struct kap_url url = kap_url_split(s->out.url);
+    const struct kap_str host = url.has_scheme ? url.address : KAP_STR("(no URL)");
     if (s->status == 0 && s->blocked[0] && !s->has_tried && code == CURLE_COULDNT_CONNECT) {
         kap_fail(err, KAP_EIO, "%.*s: %s", KAP_STR_ARG(host), s->blocked);
         return KAP_GIVE_UP;
@@ -420,21 +403,13 @@ enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_h
 
 /* --- immediate retries --- */
 
-/* "host" of "host:port" */
-static struct kap_str without_port(struct kap_str host)
-{
-    const char *colon = memrchr(host.p, ':', host.n);
-    const bool is_port = colon && !memchr(colon, ']', (size_t)(host.p + host.n - colon));
-    return is_port ? kap_strn(host.p, (size_t)(colon - host.p)) : host;
-}
-
 /* Credentials are sent only to the configured host, and never from HTTPS to plain HTTP. */
 static bool is_trusted(const struct kap_http_send *s, struct kap_str url)
 {
-    const struct kap_str from = without_port(shown_host(s->out.url, s->arena)),
-                         to = without_port(shown_host(url, s->arena));
-    const bool was_safe = strncasecmp(s->out.url.p, "https:", 6) == 0, is_safe = strncasecmp(url.p, "https:", 6) == 0;
-    return from.n == to.n && strncasecmp(from.p, to.p, to.n) == 0 && (is_safe || !was_safe);
+    const struct kap_url before = kap_url_split(kap_str_trim(s->out.url)), after = kap_url_split(url);
+    const struct kap_str from = kap_address_split(before.address).host, to = kap_address_split(after.address).host;
+    const bool loses_tls = kap_str_is_nocase(before.scheme, "https") && !kap_str_is_nocase(after.scheme, "https");
+    return before.has_scheme && from.n == to.n && strncasecmp(from.p, to.p, to.n) == 0 && !loses_tls;
 }
 
 static void drop_credentials(struct kap_http_send *s)

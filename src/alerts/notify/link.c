@@ -1,17 +1,14 @@
 #include "alerts/notify/link.h"
 
 #include "alerts/notify/answer.h"
-#include "base/escape.h"
 #include "base/mem.h"
+#include "base/percent.h"
+#include "base/url.h"
 
-/* In a path '+' is a literal plus, so spaces are written as %20. */
 static void add_part(struct kap_buf *out, struct kap_str s)
 {
-    KAP_AUTO_BUF struct kap_buf escaped = { 0 };
-    kap_url_escape(&escaped, s);
     kap_buf_addc(out, '/');
-    for (size_t i = 0; i < escaped.n; i++)
-        kap_buf_addn(out, escaped.p[i] == '+' ? "%20" : &escaped.p[i], escaped.p[i] == '+' ? 3 : 1);
+    kap_url_escape_part(out, s);
 }
 
 static void add_base(struct kap_buf *out, struct kap_str console_url)
@@ -56,14 +53,6 @@ static size_t order(const struct kap_link_env *env, struct kap_str ret[KAP_CONSO
             if ((env->down >> i & 1) == down)
                 ret[n++] = env->consoles.v[i];
     return n;
-}
-
-struct kap_str kap_link_host(struct kap_str url)
-{
-    const char *scheme = memmem(url.p, url.n, "://", 3);
-    const size_t from = scheme ? (size_t)(scheme - url.p) + 3 : 0;
-    const char *slash = memchr(url.p + from, '/', url.n - from);
-    return kap_strn(url.p + from, (slash ? (size_t)(slash - url.p) : url.n) - from);
 }
 
 /* A message about several alerts leads to the list. */
@@ -112,7 +101,7 @@ struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct
         ret.nanswers = ret.n - 1;
     }
     for (size_t i = 1; i < n; i++) {
-        const struct kap_str host = kap_link_host(consoles[i]);
+        const struct kap_str host = kap_url_split(consoles[i]).address;
         ret.all[ret.n++] = (struct kap_link){ kap_str(kap_arena_printf(arena, "at %.*s", KAP_STR_ARG(host))),
                                               has_answers ? answer_at(consoles[i], token, "", arena)
                                                           : page_at(consoles[i], links, ev, arena) };

@@ -13,7 +13,6 @@ enum { KAP_CONSOLES_MAX = 8 };
 
 /* The URLs in `console-url`, which are separated by commas. At most KAP_CONSOLES_MAX. */
 struct kap_strings kap_console_urls(struct kap_str console_url, struct kap_arena *arena);
-struct kap_str kap_link_host(struct kap_str url); /* with its port */
 /* CONSOLE/alerts/TOPIC/ID, each part escaped. */
 void kap_alert_link(struct kap_str console_url, struct kap_str topic, struct kap_str id, struct kap_buf *out);
 /* Whether a template may contain {{ .Link }}. The link is generated only for those. */

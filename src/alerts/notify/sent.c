@@ -1,9 +1,10 @@
 #include "alerts/notify/sent.h"
 
 #include "alerts/notify/answer.h"
-#include "base/escape.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/percent.h"
+#include "base/url.h"
 
 #include <ctype.h>
 
@@ -192,7 +193,7 @@ static bool is_secret_part(struct kap_str s, struct kap_str host, struct kap_str
 {
     for (size_t i = 0; i < secrets.n; i++) {
         const struct kap_str v = secrets.v[i];
-        const bool is_url = memmem(v.p, v.n, "://", 3) && memmem(v.p, v.n, host.p, host.n);
+        const bool is_url = kap_url_split(v).has_scheme && memmem(v.p, v.n, host.p, host.n);
         if (is_url ? s.n && memmem(v.p, v.n, s.p, s.n) : memmem(s.p, s.n, v.p, v.n) != NULL)
             return true;
     }
@@ -201,29 +202,18 @@ static bool is_secret_part(struct kap_str s, struct kap_str host, struct kap_str
 
 void kap_sent_url(struct kap_buf *out, struct kap_str url, struct kap_strings secrets)
 {
-    const char *scheme = memmem(url.p, url.n, "://", 3);
-    if (!scheme)
+    const struct kap_url u = kap_url_split(url);
+    if (!u.has_scheme)
         return;
-    const size_t first = (size_t)(scheme - url.p) + 3;
-    size_t end = first;
-    while (end < url.n && !strchr("/?#", url.p[end]))
-        end++;
-    const char *at = memrchr(url.p + first, '@', end - first);
-    const size_t host = at ? (size_t)(at - url.p) + 1 : first;
-    kap_buf_addn(out, url.p, first);
-    const struct kap_str site = kap_strn(url.p + host, end - host);
-    kap_buf_add(out, site);
-    while (end < url.n && url.p[end] == '/') {
+    kap_buf_addf(out, "%.*s://%.*s", KAP_STR_ARG(u.scheme), KAP_STR_ARG(u.address));
+    for (size_t end = 0; end < u.path.n;) {
         const size_t begin = ++end;
-        while (end < url.n && !strchr("/?#", url.p[end]))
+        while (end < u.path.n && u.path.p[end] != '/')
             end++;
-        const struct kap_str part = kap_strn(url.p + begin, end - begin);
+        const struct kap_str part = kap_strn(u.path.p + begin, end - begin);
         kap_buf_addc(out, '/');
-        if (is_word(part) && !is_secret_part(part, site, secrets))
-            kap_buf_add(out, part);
-        else
-            kap_buf_adds(out, HIDDEN);
+        kap_buf_add(out, is_word(part) && !is_secret_part(part, u.address, secrets) ? part : KAP_STR(HIDDEN));
     }
-    if (end < url.n && url.p[end] == '?')
+    if (u.path.n < u.rest.n && u.rest.p[u.path.n] == '?')
         kap_buf_adds(out, "?" HIDDEN);
 }

@@ -1,8 +1,8 @@
 #include "alerts/notify/spec.h"
 
-#include "base/escape.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "lang/pipeline/bind.h"
 
 #include <yaml.h>

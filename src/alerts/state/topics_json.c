@@ -1,9 +1,9 @@
 /* Responses of the API about topics, events and handlers. */
 #include "alerts/state/topics_internal.h"
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/percent.h"
 
 #include <ctype.h>
 

@@ -1,10 +1,9 @@
 #include "api/console/alert_fold.h"
 
+#include "base/base64.h"
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/mem.h"
-
-#include <openssl/evp.h>
 
 #define NEAR_NS (60 * KAP_S) /* one begins so soon after the other */
 enum { LEAST = 3 };
@@ -262,7 +261,7 @@ void alert_fold_facts(const struct alert_row *row, struct alert_fold_facts *ret)
 struct kap_str alert_fold_key(const struct alert_row *row, struct kap_arena *arena)
 {
     const struct alert_item *first = &row->items[0];
-    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    KAP_AUTO_BUF struct kap_buf b = { 0 }, key = { 0 };
     const struct kap_str parts[] = { first->a->task, kap_str(kap_level_name(first->level)), kap_sym_str(row->pair->tag),
                                      row->pair->value };
     for (size_t i = 0; i < KAP_COUNT(parts); i++) {
@@ -270,14 +269,8 @@ struct kap_str alert_fold_key(const struct alert_row *row, struct kap_arena *are
         kap_buf_addc(&b, '\0');
     }
     kap_buf_addf(&b, "%lld", (long long)(first->a->level_ns / KAP_S));
-    char *text = kap_arena_alloc(arena, (b.n + 2) / 3 * 4 + 1);
-    size_t n = (size_t)EVP_EncodeBlock((unsigned char *)text, (const unsigned char *)b.p, (int)b.n);
-    while (n > 0 && text[n - 1] == '=')
-        n--;
-    for (size_t i = 0; i < n; i++)
-        text[i] = (char)(text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i]);
-    text[n] = '\0';
-    return kap_strn(text, n);
+    kap_base64url(&key, kap_buf_str(&b));
+    return kap_arena_str(arena, kap_buf_str(&key));
 }
 
 enum { KEY_MAX = 16384, PARTS = 5 };
@@ -285,19 +278,10 @@ enum { KEY_MAX = 16384, PARTS = 5 };
 bool alert_fold_place(struct kap_str key, struct kap_arena *arena, struct alert_place *ret)
 {
     struct kap_str parts[PARTS];
-    if (key.n == 0 || key.n > KEY_MAX)
+    KAP_AUTO_BUF struct kap_buf plain = { 0 };
+    if (key.n > KEY_MAX || !kap_base64url_decode(&plain, key))
         return false;
-    char *text = kap_arena_alloc(arena, key.n + 4), *plain = kap_arena_alloc(arena, key.n + 4);
-    size_t n = 0;
-    for (; n < key.n; n++)
-        text[n] = (char)(key.p[n] == '-' ? '+' : key.p[n] == '_' ? '/' : key.p[n]);
-    size_t padding = 0;
-    for (; n % 4; padding++)
-        text[n++] = '=';
-    const int got = EVP_DecodeBlock((unsigned char *)plain, (const unsigned char *)text, (int)n);
-    if (got < 0 || (size_t)got < padding)
-        return false;
-    struct kap_str rest = kap_strn(plain, (size_t)got - padding);
+    struct kap_str rest = kap_arena_str(arena, kap_buf_str(&plain));
     for (int i = 0; i < PARTS; i++) {
         const char *end = i + 1 < PARTS ? memchr(rest.p, '\0', rest.n) : rest.p + rest.n;
         if (!end)

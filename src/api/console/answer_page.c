@@ -1,8 +1,9 @@
 #include "api/console/answer_page.h"
 
-#include "base/escape.h"
+#include "base/base64.h"
 #include "base/mem.h"
 #include "api/console/html.h"
+#include "base/percent.h"
 
 #include <openssl/sha.h>
 #include <pthread.h>
@@ -160,9 +161,9 @@ void answer_page(const struct answer_view *v, enum answer_action first, struct k
     if (v->state != KAP_ALERT_ENDED)
         add_form(v, first, name, out);
     kap_buf_adds(out, "<p><a href=\"../alerts/");
-    kap_html_segment(out, v->topic);
+    kap_url_escape_part(out, v->topic);
     kap_buf_addc(out, '/');
-    kap_html_segment(out, v->id);
+    kap_url_escape_part(out, v->id);
     kap_buf_adds(out, "\">Open it on the console</a></p>\n");
     end(out);
 }

@@ -10,6 +10,7 @@
 #include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/text.h"
 #include "config/config.h"
 #include "api/console/alert_incident.h"
@@ -281,7 +282,7 @@ static void remember(struct visit *v, struct kap_str by)
         return;
     kap_buf_adds(&cookie, NAME_COOKIE "=");
     for (size_t i = 0; i < by.n; i++)
-        kap_buf_addf(&cookie, "%%%02X", (unsigned char)by.p[i]);
+        kap_percent_encode_byte(&cookie, by.p[i]);
     kap_buf_adds(&cookie, "; Max-Age=31536000; HttpOnly; SameSite=Lax");
     kap_reply_cookie(v->rq, kap_arena_str(kap_request_arena(v->rq), kap_buf_str(&cookie)).p);
 }

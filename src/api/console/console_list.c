@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "api/console/html.h"
+#include "base/percent.h"
 
 enum { MESSAGE_BYTES = 160 }; /* the first answer is to be small; the script shows the rest */
 
@@ -49,12 +50,12 @@ static void row(struct kap_buf *out, const struct kap_alert_row *r, const char *
     kap_buf_addf(out, "<a class=\"id%s\" href=\"", r->incident.n ? " both" : "");
     if (r->incident.n) {
         kap_buf_addf(out, "%s?fold=", root);
-        kap_html_segment(out, r->incident);
+        kap_url_escape_part(out, r->incident);
     } else {
         kap_buf_addf(out, "%salerts/", root);
-        kap_html_segment(out, r->topic);
+        kap_url_escape_part(out, r->topic);
         kap_buf_addc(out, '/');
-        kap_html_segment(out, r->id);
+        kap_url_escape_part(out, r->id);
     }
     kap_buf_adds(out, "\">");
     kap_html_text(out, r->incident.n ? r->name : kap_utf8_cut(r->id, MESSAGE_BYTES));

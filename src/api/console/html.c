@@ -3,8 +3,6 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#include <ctype.h>
-
 void kap_html_text(struct kap_buf *out, struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -16,17 +14,6 @@ void kap_html_text(struct kap_buf *out, struct kap_str s)
         case '\'': kap_buf_adds(out, "&#39;"); break;
         default: kap_buf_addc(out, s.p[i]);
         }
-    }
-}
-
-void kap_html_segment(struct kap_buf *out, struct kap_str s)
-{
-    for (size_t i = 0; i < s.n; i++) {
-        const unsigned char c = (unsigned char)s.p[i];
-        if (isalnum(c) || strchr("-_.~", c))
-            kap_buf_addc(out, (char)c);
-        else
-            kap_buf_addf(out, "%%%02X", c);
     }
 }
 

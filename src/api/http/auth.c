@@ -1,11 +1,11 @@
 #include "api/http/auth.h"
 
 #include "api/http/jwt.h"
+#include "base/base64.h"
 #include "base/mem.h"
 #include "config/definitions/users.h"
 #include "api/http/cookie.h"
 
-#include <openssl/evp.h>
 #include <stdatomic.h>
 #include <strings.h>
 
@@ -39,15 +39,10 @@ struct credentials {
 /* "dXNlcjpwYXNz" as user and password; false: no basic credentials. */
 static bool read_basic(struct kap_request *rq, const char *text, struct credentials *ret)
 {
-    const size_t n = strlen(text);
-    if (n == 0 || n % 4 != 0 || n > MAX_BASIC_BYTES)
+    KAP_AUTO_BUF struct kap_buf plain = { 0 };
+    if (strlen(text) > MAX_BASIC_BYTES || !kap_base64_decode(&plain, kap_str_trim(kap_str(text))))
         return false;
-    char *plain = kap_arena_alloc(kap_request_arena(rq), n / 4 * 3 + 1);
-    const int got = EVP_DecodeBlock((unsigned char *)plain, (const unsigned char *)text, (int)n);
-    if (got < 0)
-        return false;
-    const size_t padding = (size_t)(text[n - 1] == '=') + (size_t)(text[n - 2] == '=');
-    const struct kap_str pair = kap_strn(plain, (size_t)got - padding);
+    const struct kap_str pair = kap_arena_str(kap_request_arena(rq), kap_buf_str(&plain));
     const char *colon = memchr(pair.p, ':', pair.n);
     if (colon == NULL)
         return false;

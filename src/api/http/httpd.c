@@ -5,6 +5,7 @@
 #include "api/http/origin.h"
 #include "api/http/request.h"
 #include "base/activity.h"
+#include "base/address.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -642,20 +643,14 @@ static uint16_t port_of(int fd)
 /* "host:port", "[v6]:port", ":port". */
 static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
 {
-    char *colon = strrchr(h->address, ':');
-    if (colon == NULL)
+    const struct kap_address a = kap_address_split(kap_str(h->address));
+    if (!a.has_port)
         return kap_fail(err, KAP_EINVAL, "HTTP bind-address \"%s\" has no port, write \"host:port\" or \":port\"",
                         h->address);
-    KAP_AUTO_FREE char *host = kap_strndup(h->address, (size_t)(colon - h->address));
-    char *name = host;
-    const size_t n = strlen(name);
-    if (n > 1 && name[0] == '[' && name[n - 1] == ']') {
-        name[n - 1] = '\0';
-        name++;
-    }
+    KAP_AUTO_FREE char *name = kap_strndup(a.name.p, a.name.n);
     const struct addrinfo hints = { .ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM };
     struct addrinfo *list = NULL;
-    const int failed = getaddrinfo(*name ? name : "::", colon + 1, &hints, &list);
+    const int failed = getaddrinfo(*name ? name : "::", a.port.p, &hints, &list);
     if (failed != 0)
         return kap_fail(err, KAP_EIO, "cannot listen on HTTP address %s: %s", h->address, gai_strerror(failed));
     for (const struct addrinfo *ai = list; ai && h->listener < 0; ai = ai->ai_next)
@@ -663,7 +658,7 @@ static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
     int error = errno;
     freeaddrinfo(list);
     if (h->listener < 0 && *name == '\0' && error == EAFNOSUPPORT) { /* no IPv6 here */
-        struct sockaddr_in any = { .sin_family = AF_INET, .sin_port = htons((uint16_t)strtoul(colon + 1, NULL, 10)) };
+        struct sockaddr_in any = { .sin_family = AF_INET, .sin_port = htons((uint16_t)strtoul(a.port.p, NULL, 10)) };
         const struct addrinfo ai = { .ai_family = AF_INET,
                                      .ai_addr = (struct sockaddr *)&any,
                                      .ai_addrlen = sizeof any };

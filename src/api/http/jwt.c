@@ -1,5 +1,6 @@
 #include "api/http/jwt.h"
 
+#include "base/base64.h"
 #include "base/buf.h"
 #include "base/mem.h"
 
@@ -10,41 +11,10 @@
 
 #define MAX_TOKEN_BYTES 16384
 
-/* --- base64, the alphabet for URLs, without padding --- */
-
-static int sextet(char c)
-{
-    if (c >= 'A' && c <= 'Z')
-        return c - 'A';
-    if (c >= 'a' && c <= 'z')
-        return c - 'a' + 26;
-    if (c >= '0' && c <= '9')
-        return c - '0' + 52;
-    return c == '-' ? 62 : c == '_' ? 63 : -1;
-}
-
-static bool decode(struct kap_str s, struct kap_buf *out)
-{
-    uint32_t bits = 0;
-    unsigned n = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        const int v = sextet(s.p[i]);
-        if (v < 0)
-            return false;
-        bits = bits << 6 | (uint32_t)v;
-        n += 6;
-        if (n >= 8) {
-            n -= 8;
-            kap_buf_addc(out, (char)(bits >> n & 0xff));
-        }
-    }
-    return n != 6;
-}
-
 static json_t *decode_json(struct kap_str s)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    json_t *json = decode(s, &text) ? json_loadb(text.n ? text.p : "", text.n, 0, NULL) : NULL;
+    json_t *json = kap_base64url_decode(&text, s) ? json_loadb(text.n ? text.p : "", text.n, 0, NULL) : NULL;
     if (json_is_object(json))
         return json;
     json_decref(json);
@@ -90,7 +60,7 @@ static enum kap_status check_signature(const struct token *t, struct kap_str sec
     KAP_AUTO_BUF struct kap_buf given = { 0 };
     unsigned char want[EVP_MAX_MD_SIZE];
     unsigned n = 0;
-    const bool made = secret.n > 0 && secret.n <= INT32_MAX && decode(t->signature, &given) &&
+    const bool made = secret.n > 0 && secret.n <= INT32_MAX && kap_base64url_decode(&given, t->signature) &&
                       HMAC(EVP_get_digestbyname(name), secret.p, (int)secret.n, (const unsigned char *)t->signed_part.p,
                            t->signed_part.n, want, &n) != NULL;
     return made && given.n == n && CRYPTO_memcmp(given.p, want, n) == 0

@@ -1,6 +1,8 @@
 #include "api/http/origin.h"
 
+#include "base/address.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "lang/pipeline/descriptor.h"
 
 #include <arpa/inet.h>
@@ -40,32 +42,21 @@ static bool is_usual_port(struct kap_str scheme, struct kap_str port)
            (kap_str_is_nocase(scheme, "https") && kap_str_is(port, "443"));
 }
 
-/* "host:port", "[v6]:port" */
+/* The dot at the end of a full name is left out. */
 static void split_port(struct kap_str address, struct kap_str *ret_host, struct kap_str *ret_port)
 {
-    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
-    const bool is_v6 = address.n && (address.p[0] == '[' ? address.p[address.n - 1] == ']'
-                                                         : memchr(address.p, ':', address.n) != colon);
-    const size_t n = colon && !is_v6 ? (size_t)(colon - address.p) : address.n;
-    *ret_host = kap_strn(address.p, n);
-    *ret_port = n < address.n ? kap_strn(colon + 1, address.n - n - 1) : KAP_STR("");
-    if (ret_host->n > 2 && ret_host->p[0] == '[' && ret_host->p[ret_host->n - 1] == ']')
-        *ret_host = kap_strn(ret_host->p + 1, ret_host->n - 2);
+    const struct kap_address a = kap_address_split_optional(address);
+    *ret_host = a.name;
+    *ret_port = a.port;
     if (ret_host->n > 1 && ret_host->p[ret_host->n - 1] == '.')
         ret_host->n--;
 }
 
 static struct origin read_origin(struct kap_str url)
 {
-    struct origin o = { .scheme = KAP_STR("") };
-    const char *colon = url.n ? memmem(url.p, url.n, "://", 3) : NULL;
-    struct kap_str rest = url;
-    if (colon) {
-        o.scheme = kap_strn(url.p, (size_t)(colon - url.p));
-        rest = kap_strn(colon + 3, url.n - o.scheme.n - 3);
-    }
-    const char *path = rest.n ? memchr(rest.p, '/', rest.n) : NULL;
-    split_port(kap_strn(rest.p, path ? (size_t)(path - rest.p) : rest.n), &o.host, &o.port);
+    const struct kap_url parts = kap_url_split_at_slash(url);
+    struct origin o = { .scheme = parts.scheme };
+    split_port(parts.address, &o.host, &o.port);
     if (is_usual_port(o.scheme, o.port))
         o.port = KAP_STR("");
     return o;
@@ -137,8 +128,8 @@ static bool is_members(const struct kap_origins *o, struct kap_str address)
 /* "http://host:9092" -> "host:9092" */
 static struct kap_str authority(const char *origin)
 {
-    const char *slashes = strstr(origin, "://");
-    return slashes ? kap_str(slashes + 3) : KAP_STR("");
+    const struct kap_url url = kap_url_split(kap_str(origin));
+    return url.has_scheme && !url.login.n && !url.rest.n ? url.address : KAP_STR("");
 }
 
 bool kap_origins_may_read(const struct kap_origins *o, const char *origin)

@@ -5,20 +5,9 @@
 #include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/percent.h"
 
 #include <strings.h>
-
-/* Is it "p", whatever of it is escaped? */
-static bool is_password(struct kap_str name)
-{
-    char plain[8];
-    if (name.n >= sizeof plain)
-        return false;
-    memcpy(plain, name.p, name.n);
-    plain[name.n] = '\0';
-    MHD_http_unescape(plain);
-    return strcmp(plain, "p") == 0;
-}
 
 /* A URL without the passwords that its parameters `p` may carry. */
 static struct kap_str without_passwords(const struct kap_request *rq, const char *url)
@@ -28,7 +17,7 @@ static struct kap_str without_passwords(const struct kap_request *rq, const char
     kap_buf_addn(&out, url, (size_t)(at - url));
     while (*at) {
         const size_t n = 1 + strcspn(at + 1, "&"), name = 1 + strcspn(at + 1, "=&");
-        const bool hide = name < n && is_password(kap_strn(at + 1, name - 1));
+        const bool hide = name < n && strcmp(kap_percent_decode(rq->arena, kap_strn(at + 1, name - 1), 0).p, "p") == 0;
         kap_buf_addn(&out, at, hide ? name + 1 : n);
         kap_buf_adds(&out, hide ? "[REDACTED]" : "");
         at += n;

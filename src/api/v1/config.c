@@ -1,7 +1,7 @@
 /* /config: the sections that can be changed while the server runs; secrets are never shown. */
 #include "api/v1/resource.h"
 
-#include "base/escape.h"
+#include "base/percent.h"
 #include "config/config.h"
 #include "config/definitions/overrides.h"
 

@@ -3,18 +3,10 @@
 #include "api/http/request.h"
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/thread.h"
 
 enum { PIECE_BYTES = 16384 };
-
-static struct kap_str unescape(struct kap_request *rq, struct kap_str s, bool plus)
-{
-    char *text = kap_arena_printf(rq->arena, "%.*s", KAP_STR_ARG(s));
-    for (char *p = text; plus && *p; p++)
-        if (*p == '+')
-            *p = ' ';
-    return kap_strn(text, MHD_http_unescape(text));
-}
 
 static void read_query(struct kap_request *rq, struct kap_str query)
 {
@@ -26,8 +18,9 @@ static void read_query(struct kap_request *rq, struct kap_str query)
         const size_t n = eq ? (size_t)(eq - pair.p) : pair.n;
         const struct kap_str value = eq ? kap_strn(eq + 1, pair.n - n - 1) : KAP_STR("");
         if (pair.n > 0)
-            rq->query[rq->nquery++] = (struct kap_query_pair){ unescape(rq, kap_strn(pair.p, n), true),
-                                                               unescape(rq, value, true) };
+            rq->query[rq->nquery++] = (struct kap_query_pair){ kap_percent_decode(rq->arena, kap_strn(pair.p, n),
+                                                                                  KAP_PERCENT_FORM),
+                                                               kap_percent_decode(rq->arena, value, KAP_PERCENT_FORM) };
         query = kap_strn(query.p + pair.n + (amp != NULL), query.n - pair.n - (amp != NULL));
     }
 }
@@ -42,7 +35,7 @@ struct kap_request *kap_inner_begin(struct kap_httpd *h, const struct kap_peer_c
     rq->inner = true;
     rq->admin = true;
     rq->accept = kap_arena_str(rq->arena, call->accept).p;
-    kap_request_set_path(rq, unescape(rq, kap_strn(call->target.p, n), false).p, method, "RPC");
+    kap_request_set_path(rq, kap_percent_decode(rq->arena, kap_strn(call->target.p, n), 0).p, method, "RPC");
     if (mark)
         read_query(rq, kap_strn(mark + 1, call->target.n - n - 1));
     kap_httpd_route(rq);

@@ -1,13 +1,12 @@
 #include "api/v1/resource.h"
 
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/percent.h"
 
 #include <jansson.h>
-#include <microhttpd.h>
 
 int kap_api_http_status(enum kap_status st)
 {
@@ -114,13 +113,9 @@ struct kap_str kap_request_form(struct kap_request *rq, const char *name)
         const char *end = memchr(rest.p, '&', rest.n);
         const struct kap_str pair = kap_strn(rest.p, end ? (size_t)(end - rest.p) : rest.n);
         rest = kap_strn(rest.p + pair.n + (end != NULL), rest.n - pair.n - (end != NULL));
-        if (pair.n <= n || memcmp(pair.p, name, n) != 0 || pair.p[n] != '=')
-            continue;
-        char *text = kap_arena_alloc(kap_request_arena(rq), pair.n - n);
-        for (size_t i = n + 1; i < pair.n; i++)
-            text[i - n - 1] = pair.p[i] == '+' ? ' ' : pair.p[i];
-        text[pair.n - n - 1] = '\0';
-        return kap_strn(text, MHD_http_unescape(text));
+        if (pair.n > n && memcmp(pair.p, name, n) == 0 && pair.p[n] == '=')
+            return kap_percent_decode(kap_request_arena(rq), kap_strn(pair.p + n + 1, pair.n - n - 1),
+                                      KAP_PERCENT_FORM);
     }
     return kap_request_query(rq, name);
 }

@@ -1,8 +1,8 @@
 #include "api/v1/segments.h"
 
 #include "api/http/request.h"
-
-#include <microhttpd.h>
+#include "base/percent.h"
+#include "base/url.h"
 
 static struct kap_str behind(struct kap_str s, size_t n)
 {
@@ -12,10 +12,9 @@ static struct kap_str behind(struct kap_str s, size_t n)
 struct kap_str kap_raw_tail(const struct kap_request *rq)
 {
     struct kap_str raw = kap_str(kap_request_target(rq));
-    const char *query = memchr(raw.p, '?', raw.n), *scheme = raw.n && raw.p[0] != '/' ? strstr(raw.p, "://") : NULL;
-    raw.n = query ? (size_t)(query - raw.p) : raw.n;
-    if (scheme && scheme < raw.p + raw.n)
-        raw = behind(raw, (size_t)(scheme - raw.p) + 3);
+    raw.n = strcspn(raw.p, "?");
+    if (raw.n && raw.p[0] != '/') /* a whole URL, as proxies get it */
+        raw = kap_url_split(raw).rest;
     const struct kap_str path = kap_request_path(rq), tail = kap_request_tail(rq);
     size_t slashes = 0;
     for (size_t i = 0; i < path.n - tail.n; i++) /* the route's own path has no escapes */
@@ -29,8 +28,7 @@ struct kap_str kap_raw_tail(const struct kap_request *rq)
 
 struct kap_str kap_unescaped(struct kap_request *rq, struct kap_str raw)
 {
-    char *text = (char *)(uintptr_t)kap_arena_str(kap_request_arena(rq), raw).p;
-    return kap_strn(text, MHD_http_unescape(text));
+    return kap_percent_decode(kap_request_arena(rq), raw, 0);
 }
 
 struct kap_str kap_cut_segment(struct kap_request *rq, struct kap_str *raw, bool *ret_more)

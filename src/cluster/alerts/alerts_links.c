@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "config/definitions/answers.h"
 
 #define AGAIN_NS KAP_MINUTE /* after the store has refused a key */
@@ -31,7 +32,7 @@ void alerts_links_members(struct kap_alerts *a)
 {
     unsigned down = 0;
     for (size_t i = 0; i < a->links.consoles.n && a->cluster; i++)
-        if (kap_cluster_is_down_at(a->cluster, kap_link_host(a->links.consoles.v[i])))
+        if (kap_cluster_is_down_at(a->cluster, kap_url_split(a->links.consoles.v[i]).address))
             down |= 1U << i;
     atomic_store(&a->links.down, down);
 }

@@ -2,6 +2,7 @@
  * sent to all members that need it. */
 #include "cluster/membership/cluster_impl.h"
 
+#include "base/address.h"
 #include "base/mem.h"
 #include "net/gossip/addr.h"
 
@@ -81,13 +82,6 @@ void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_membe
     kap_rpc_net_hint(c->rpc, kap_str(seen->name), kap_swim_addr_text(&at, text));
 }
 
-/* Where a colon stands in front of the port; all of it: there is none. */
-static size_t host_bytes(struct kap_str address)
-{
-    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
-    return colon ? (size_t)(colon - address.p) : address.n;
-}
-
 static bool runs(const struct kap_cluster *c, size_t member)
 {
     return member == 0 || member > c->nothers || (c->others[member - 1].lives && !c->others[member - 1].presumed);
@@ -102,10 +96,11 @@ void kap_cluster_note_api_addresses(struct kap_cluster *c)
         if (!m || m->api_address.n == 0)
             continue;
         const struct kap_str all[] = { m->api_address, m->rpc_address, m->gossip_address };
-        const size_t port = host_bytes(m->api_address);
+        const size_t port = kap_address_split(m->api_address).host.n;
         for (size_t k = 0; k < KAP_COUNT(all); k++)
-            kap_buf_addf(&c->api_addresses, "%c%.*s%.*s ", runs(c, i) ? '+' : '-', (int)host_bytes(all[k]), all[k].p,
-                         (int)(m->api_address.n - port), m->api_address.p + port);
+            kap_buf_addf(&c->api_addresses, "%c%.*s%.*s ", runs(c, i) ? '+' : '-',
+                         KAP_STR_ARG(kap_address_split(all[k]).host), (int)(m->api_address.n - port),
+                         m->api_address.p + port);
     }
 }
 
@@ -117,7 +112,8 @@ static char look_up(struct kap_cluster *c, struct kap_str address)
     for (struct kap_str rest = kap_buf_str(&c->api_addresses); rest.n && found != '+';) {
         const size_t n = (size_t)((const char *)memchr(rest.p, ' ', rest.n) - rest.p);
         const struct kap_str known = kap_strn(rest.p + 1, n - 1);
-        if ((address.n == known.n || address.n == host_bytes(known)) && strncasecmp(address.p, known.p, address.n) == 0)
+        if ((address.n == known.n || address.n == kap_address_split(known).host.n) &&
+            strncasecmp(address.p, known.p, address.n) == 0)
             found = rest.p[0];
         rest = kap_strn(rest.p + n + 1, rest.n - n - 1);
     }

@@ -1,6 +1,7 @@
 /* [cluster] join and gossip-join: servers that should be members of this cluster and are not. */
 #include "cluster/membership/cluster_impl.h"
 
+#include "base/address.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "cluster/membership/http_client.h"
@@ -129,8 +130,8 @@ void kap_cluster_observer_problems(struct kap_cluster *c, void (*fn)(void *ctx, 
     const int64_t end_ns = kap_clock_mono(c->opts.clock) + LOOK_NS;
     for (size_t i = 0; i < config->gossip_join.n && i < KAP_CLUSTER_OBSERVERS; i++) {
         const struct kap_str address = config->gossip_join.v[i];
-        const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
-        if (!colon || kap_clock_mono(c->opts.clock) > end_ns)
+        const struct kap_address parts = kap_address_split(address);
+        if (!parts.has_port || kap_clock_mono(c->opts.clock) > end_ns)
             continue;
         const struct kap_cluster_observed o = observed(c, i, address);
         struct seen s = { .c = c, .id = kap_str(o.id) };
@@ -140,7 +141,7 @@ void kap_cluster_observer_problems(struct kap_cluster *c, void (*fn)(void *ctx, 
             "%.*s is in [cluster] gossip-join, but is a Kapacitor server and no member of this cluster: both send "
             "every "
             "alert; add it with 'kapacitor-ctl member add %.*s:%d' or [cluster] join",
-            KAP_STR_ARG(address), (int)(colon - address.p), address.p, o.rpc_port);
+            KAP_STR_ARG(address), KAP_STR_ARG(parts.host), o.rpc_port);
         fn(ctx, text, false);
     }
 }

@@ -1,6 +1,6 @@
 #include "config/definitions/answers.h"
 
-#include "base/escape.h"
+#include "base/base64.h"
 #include "base/mem.h"
 #include "base/random.h"
 #include "config/definitions/users_impl.h"

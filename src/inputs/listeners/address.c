@@ -1,5 +1,6 @@
 #include "inputs/listeners/address.h"
 
+#include "base/address.h"
 #include "base/mem.h"
 
 #include <arpa/inet.h>
@@ -19,17 +20,12 @@ static int any_family(int type)
 enum kap_status kap_resolve(struct kap_str bind, int type, struct addrinfo **ret, struct kap_error *err)
 {
     struct addrinfo hints = { .ai_flags = AI_PASSIVE | AI_NUMERICSERV, .ai_socktype = type };
-    KAP_AUTO_FREE char *text = kap_strndup(bind.p, bind.n);
-    char *colon = strrchr(text, ':'), *host = text;
-    if (!colon)
-        return kap_fail(err, KAP_EINVAL, "address %s: missing port in address", text);
-    *colon = '\0';
-    if (host[0] == '[' && colon > host && colon[-1] == ']') {
-        host++;
-        colon[-1] = '\0';
-    }
+    const struct kap_address a = kap_address_split(bind);
+    if (!a.has_port)
+        return kap_fail(err, KAP_EINVAL, "address %.*s: missing port in address", KAP_STR_ARG(bind));
+    KAP_AUTO_FREE char *host = kap_strndup(a.name.p, a.name.n), *port = kap_strndup(a.port.p, a.port.n);
     hints.ai_family = *host ? AF_UNSPEC : any_family(type);
-    const int failed = getaddrinfo(*host ? host : NULL, colon + 1, &hints, ret);
+    const int failed = getaddrinfo(*host ? host : NULL, port, &hints, ret);
     return failed ? kap_fail(err, KAP_EIO, "listen %s %.*s: %s", type == SOCK_DGRAM ? "udp" : "tcp", KAP_STR_ARG(bind),
                              gai_strerror(failed))
                   : KAP_OK;

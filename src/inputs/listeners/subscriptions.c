@@ -1,5 +1,6 @@
 #include "inputs/listeners/subscriptions.h"
 
+#include "base/address.h"
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/log.h"
@@ -199,23 +200,19 @@ static struct kap_str own_host(const struct look *look, const struct kap_config_
 {
     const struct kap_subscriptions_options *o = &look->s->opt;
     const struct kap_str advertised = look->nmembers ? look->members[0].api_address : KAP_STR("");
-    const char *colon = advertised.n ? memrchr(advertised.p, ':', advertised.n) : NULL;
+    const struct kap_address a = kap_address_split(advertised);
     if (c->kapacitor_hostname.n)
         return c->kapacitor_hostname;
-    return colon ? kap_strn(advertised.p, (size_t)(colon - advertised.p)) : o->hostname;
+    return a.has_port ? a.host : o->hostname;
 }
 
 static int64_t own_port(const struct look *look, const struct kap_config_influxdb *c)
 {
     const struct kap_str advertised = look->nmembers ? look->members[0].api_address : KAP_STR("");
-    const char *colon = advertised.n ? memrchr(advertised.p, ':', advertised.n) : NULL;
-    int64_t port = 0;
+    const int port = kap_address_read_port(advertised);
     if (c->http_port && !kap_is_shadow()) /* it is the port of the server whose configuration the shadow has */
         return c->http_port;
-    if (colon && kap_str_to_i64(kap_strn(colon + 1, (size_t)(advertised.p + advertised.n - colon) - 1), &port) &&
-        port > 0)
-        return port;
-    return look->s->opt.http_port;
+    return port > 0 ? port : look->s->opt.http_port;
 }
 
 static struct kap_str name_of(const struct look *look, struct kap_str id)

@@ -1,5 +1,6 @@
 #include "inputs/listeners/udp.h"
 
+#include "base/address.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -351,8 +352,7 @@ enum kap_status kap_udp_open(struct kap_udp *u, const struct kap_udp_options *o,
     s->take = o->take;
     s->protocol = o->protocol;
     s->lines = o->lines;
-    const char *colon = memrchr(o->bind.p, ':', o->bind.n);
-    s->bind = kap_asprintf("%.*s:%d", (int)(colon - o->bind.p), o->bind.p, s->port);
+    s->bind = kap_asprintf("%.*s:%d", KAP_STR_ARG(kap_address_split(o->bind).host), s->port);
     s->stats.bind = s->bind;
     struct epoll_event event = { .events = EPOLLIN, .data.ptr = s };
     kap_lock(&u->lock);

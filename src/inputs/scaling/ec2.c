@@ -1,7 +1,7 @@
 /* Auto Scaling groups of EC2. https://docs.aws.amazon.com/autoscaling/ec2/APIReference/API_SetDesiredCapacity.html */
 #include "inputs/scaling/scaling.h"
 
-#include "base/escape.h"
+#include "base/percent.h"
 #include "inputs/scraping/aws.h"
 
 static void keep_capacity(void *ctx, struct kap_str text)

@@ -2,8 +2,8 @@
  * https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/deployment-v1/ */
 #include "inputs/scaling/scaling.h"
 
-#include "base/escape.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "inputs/scraping/kubernetes.h"
 
 static enum kap_status call(const struct kap_kubernetes *k, const struct kap_scaled *what, struct kap_str patch,

@@ -2,8 +2,8 @@
 #include "inputs/scaling/scaling.h"
 
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "inputs/scraping/discovery.h"
 #include "config/http_client.h"
 

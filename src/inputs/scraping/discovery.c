@@ -1,5 +1,6 @@
 #include "inputs/scraping/discovery.h"
 
+#include "base/address.h"
 #include "base/mem.h"
 
 void kap_found_init(struct kap_found *f)
@@ -40,11 +41,9 @@ void kap_found_keep(struct kap_found *f)
 
 void kap_found_add_port(struct kap_found *f, struct kap_str host, int64_t port)
 {
-    const bool v6 = host.n && host.p[0] != '[' && memchr(host.p, ':', host.n);
     if (host.n == 0)
         return;
-    const char *address = kap_arena_printf(f->arena, "%s%.*s%s:%lld", v6 ? "[" : "", KAP_STR_ARG(host), v6 ? "]" : "",
-                                           (long long)port);
+    const char *address = kap_arena_printf(f->arena, KAP_HOST_FORMAT ":%lld", KAP_HOST_ARG(host), (long long)port);
     kap_found_add(f, kap_str(address), NULL, 0);
 }
 

@@ -6,9 +6,9 @@
 
 #include "base/buf.h"
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "config/http_client.h"
 
 #define WAIT (30 * KAP_S)

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "config/http_client.h"
 
 struct discovery {
@@ -43,10 +44,10 @@ static enum kap_status add_service(const struct discovery *d, const char *name, 
                                    struct kap_found *ret, struct kap_error *err)
 {
     json_t *instances;
-    char *escaped = curl_easy_escape(NULL, name, 0);
-    KAP_AUTO_FREE char *path = kap_asprintf("service/%s", escaped ? escaped : "");
-    curl_free(escaped);
-    KAP_TRY(ask(d, path, cancel, &instances, err));
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    kap_buf_adds(&path, "service/");
+    kap_url_escape_part(&path, kap_str(name));
+    KAP_TRY(ask(d, path.p, cancel, &instances, err));
     add_instances(instances, ret);
     json_decref(instances);
     return KAP_OK;

@@ -3,8 +3,8 @@
 #include "inputs/scraping/aws.h"
 
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/mem.h"
+#include "base/percent.h"
 
 struct look {
     const struct kap_aws *config;

@@ -4,8 +4,8 @@
 #include "inputs/scraping/discovery.h"
 
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "inputs/scraping/google.h"
 #include "config/http_client.h"
 

@@ -2,12 +2,13 @@
  * https://kubernetes.io/docs/reference/kubernetes-api/ (core/v1) */
 #include "inputs/scraping/kubernetes.h"
 
+#include "base/address.h"
 #include "base/buf.h"
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "config/http_client.h"
 
 /* ---- objects ---- */
@@ -183,13 +184,6 @@ static enum kap_status list(const struct listing *l, struct kap_found *ret, stru
     return st;
 }
 
-/* Of "10.0.0.1:80" or "[fd00::1]:80". */
-static struct kap_str host_of(struct kap_str address)
-{
-    const size_t n = (size_t)((const char *)memrchr(address.p, ':', address.n) - address.p);
-    return address.p[0] == '[' && n >= 2 ? kap_strn(address.p + 1, n - 2) : kap_strn(address.p, n);
-}
-
 /* As Prometheus does: the pods behind a service are asked at their other ports as well. Who may not list pods does without. */
 static void add_other_ports(const struct kap_kubernetes *k, const _Atomic bool *cancel, struct kap_found *ret)
 {
@@ -197,7 +191,7 @@ static void add_other_ports(const struct kap_kubernetes *k, const _Atomic bool *
         return;
     struct kap_map *ips = kap_map_new();
     for (size_t i = 0; i < ret->n; i++)
-        kap_map_put(ips, host_of(ret->v[i].address), ret);
+        kap_map_put(ips, kap_address_split(ret->v[i].address).name, ret);
     (void)list(&(struct listing){ k, cancel, "/api/v1/", "pods", true, add_pod, ips }, ret, NULL);
     kap_map_free(ips);
 }

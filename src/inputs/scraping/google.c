@@ -1,9 +1,10 @@
 #include "inputs/scraping/google.h"
 
+#include "base/base64.h"
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "config/http_client.h"
 
 #include <openssl/evp.h>

@@ -1,5 +1,6 @@
 #include "inputs/scraping/kubernetes.h"
 
+#include "base/address.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "config/http_client.h"
@@ -56,8 +57,7 @@ static enum kap_status ask_from_inside(struct call *c, json_t **ret, struct kap_
     KAP_TRY(read_token(token, &c->token.n, err));
     c->token.p = token;
     c->tls.ca = KAP_STR(ACCOUNT "ca.crt");
-    const bool v6 = strchr(host, ':') != NULL;
-    KAP_AUTO_FREE char *server = kap_asprintf("https://%s%s%s:%s", v6 ? "[" : "", host, v6 ? "]" : "", port);
+    KAP_AUTO_FREE char *server = kap_asprintf("https://" KAP_HOST_FORMAT ":%s", KAP_HOST_ARG(kap_str(host)), port);
     return ask(c, kap_str(server), ret, err);
 }
 

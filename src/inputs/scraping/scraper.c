@@ -1,9 +1,11 @@
 #include "inputs/scraping/scraper.h"
 
+#include "base/address.h"
 #include "base/duration.h"
 #include "base/http.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/thread.h"
 #include "inputs/scraping/discoveries.h"
 #include "config/http_client.h"
@@ -63,10 +65,10 @@ static struct kap_str label_or(const struct kap_found_target *t, const char *nam
 
 static void add_param(struct kap_buf *url, struct kap_str name, struct kap_str value)
 {
-    char *n = curl_easy_escape(NULL, name.p, (int)name.n), *v = curl_easy_escape(NULL, value.p, (int)value.n);
-    kap_buf_addf(url, "%c%s=%s", memchr(url->p, '?', url->n) ? '&' : '?', n ? n : "", v ? v : "");
-    curl_free(n);
-    curl_free(v);
+    kap_buf_addc(url, memchr(url->p, '?', url->n) ? '&' : '?');
+    kap_url_escape_part(url, name);
+    kap_buf_addc(url, '=');
+    kap_url_escape_part(url, value);
 }
 
 /* Those of the configuration; a label __param_NAME stands for the first value of NAME. */
@@ -90,9 +92,7 @@ static void add_params(struct kap_buf *url, const struct scraper *c, const struc
 
 static struct kap_str with_port(struct kap_arena *arena, struct kap_str address, struct kap_str scheme)
 {
-    const bool has_one = address.p[0] == '[' ? address.p[address.n - 1] != ']'
-                                             : memchr(address.p, ':', address.n) != NULL;
-    if (has_one)
+    if (kap_address_split(address).has_port)
         return kap_arena_str(arena, address);
     return kap_str(kap_arena_printf(arena, "%.*s:%d", KAP_STR_ARG(address), kap_str_is(scheme, "https") ? 443 : 80));
 }

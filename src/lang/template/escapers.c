@@ -2,6 +2,7 @@
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "lang/template/context.h"
 #include "lang/template/internal.h"
 #include <ctype.h>
@@ -183,16 +184,8 @@ static void filter_css_value(struct kap_buf *b, struct kap_str value)
 
 static void escape_url(struct kap_buf *b, struct kap_str s, bool normalize)
 {
-    for (size_t i = 0; i < s.n; i++) {
-        const unsigned char c = (unsigned char)s.p[i];
-        const bool hex = c == '%' && i + 2 < s.n && kap_hex_digit(s.p[i + 1]) >= 0 && kap_hex_digit(s.p[i + 2]) >= 0;
-        const bool kept = is_alnum(c) || (c && strchr("-._~", c)) ||
-                          (normalize && ((c && strchr("!#$&*+,/:;=?@[]", c)) || hex));
-        if (kept)
-            kap_buf_addc(b, (char)c);
-        else
-            kap_buf_addf(b, "%%%02x", c);
-    }
+    kap_percent_encode(b, s, normalize ? KAP_URL_UNRESERVED "!#$&*+,/:;=?@[]" : KAP_URL_UNRESERVED,
+                       KAP_PERCENT_LOWER_CASE | (normalize ? KAP_PERCENT_KEEP_ESCAPES : 0));
 }
 
 static bool safe_url(struct kap_str s)

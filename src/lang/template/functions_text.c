@@ -2,6 +2,7 @@
 #include "lang/template/functions.h"
 
 #include "base/escape.h"
+#include "base/percent.h"
 
 KAP_T_FN(kap_fn_print)
 {

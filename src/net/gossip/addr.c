@@ -1,5 +1,7 @@
 #include "net/gossip/addr.h"
 
+#include "base/address.h"
+
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 #include <stdio.h>
@@ -9,19 +11,12 @@
 
 bool kap_gossip_addr_split(const char *text, char host[KAP_GOSSIP_HOST_BYTES], char port[KAP_GOSSIP_PORT_BYTES])
 {
-    const char *colon = strrchr(text, ':');
-    if (!colon || colon[1] == 0 || strlen(colon + 1) >= KAP_GOSSIP_PORT_BYTES)
+    const struct kap_str name = kap_address_split(kap_str(text)).name;
+    const int number = kap_address_read_port(kap_str(text));
+    if (name.n >= KAP_GOSSIP_HOST_BYTES || number < 0)
         return false;
-    struct kap_str h = kap_strn(text, (size_t)(colon - text));
-    if (h.n >= 2 && h.p[0] == '[' && h.p[h.n - 1] == ']')
-        h = kap_strn(h.p + 1, h.n - 2);
-    int64_t number;
-    if (h.n >= KAP_GOSSIP_HOST_BYTES || !kap_str_to_i64(kap_str(colon + 1), &number) || number < 0 ||
-        number > UINT16_MAX)
-        return false;
-    memcpy(host, h.p, h.n);
-    host[h.n] = 0;
-    snprintf(port, KAP_GOSSIP_PORT_BYTES, "%u", (unsigned)number);
+    snprintf(host, KAP_GOSSIP_HOST_BYTES, "%.*s", KAP_STR_ARG(name));
+    snprintf(port, KAP_GOSSIP_PORT_BYTES, "%u", (uint16_t)number);
     return true;
 }
 

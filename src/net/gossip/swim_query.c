@@ -3,10 +3,11 @@
  * commands succeed only when every member answers. */
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include "net/gossip/swim_impl.h"
-#include <openssl/evp.h>
+
+#include "base/base64.h"
 #include <pcre2.h>
 
-enum { RESPONSE_BYTES = 1024, KEY_BASE64_BYTES = 48 };
+enum { RESPONSE_BYTES = 1024 };
 
 /* ---- filters ---- */
 
@@ -150,10 +151,11 @@ static void answer_conflict(struct kap_swim *s, const struct kap_serf_query *q)
 
 /* ---- keys ---- */
 
-static struct kap_str base64_key(const struct kap_seal_key *key, char out[KEY_BASE64_BYTES])
+static struct kap_str base64_key(const struct kap_seal_key *key, struct kap_buf *out)
 {
-    const int n = EVP_EncodeBlock((unsigned char *)out, key->bytes, key->n);
-    return kap_strn(out, (size_t)n);
+    kap_buf_reset(out);
+    kap_base64(out, kap_strn((const char *)key->bytes, key->n));
+    return kap_buf_str(out);
 }
 
 static void respond_key(struct kap_swim *s, const struct kap_serf_query *q, const struct kap_serf_key_response *answer)
@@ -167,15 +169,13 @@ static void respond_key(struct kap_swim *s, const struct kap_serf_query *q, cons
 static void answer_list_keys(struct kap_swim *s, const struct kap_serf_query *q)
 {
     const struct kap_seal *const seal = &s->cfg.seal;
-    char text[KEY_BASE64_BYTES], primary[KEY_BASE64_BYTES];
-    KAP_AUTO_BUF struct kap_buf keys = { 0 };
+    KAP_AUTO_BUF struct kap_buf text = { 0 }, keys = { 0 };
     kap_msgpack_put_array(&keys, seal->n_keys);
     for (size_t i = 0; i < seal->n_keys; i++)
-        kap_msgpack_put_raw(&keys, base64_key(&seal->keys[i], text));
-    const struct kap_serf_key_response answer = { .result = true,
-                                                  .message = KAP_STR(""),
-                                                  .keys = kap_buf_str(&keys),
-                                                  .primary = base64_key(&seal->keys[0], primary) };
+        kap_msgpack_put_raw(&keys, base64_key(&seal->keys[i], &text));
+    const struct kap_serf_key_response answer = {
+        .result = true, .message = KAP_STR(""), .keys = kap_buf_str(&keys), .primary = base64_key(&seal->keys[0], &text)
+    };
     respond_key(s, q, &answer);
 }
 

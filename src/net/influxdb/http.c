@@ -5,6 +5,7 @@
 #include "base/blocked.h"
 #include "base/http.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "net/influxdb/query.h"
 
 #include <stdio.h>
@@ -146,12 +147,7 @@ void kap_influxdb_parameter(struct kap_buf *path, const char *name, struct kap_s
 {
     const bool first = path->n && path->p[path->n - 1] == '?';
     kap_buf_addf(path, "%s%s=", first ? "" : "&", name);
-    for (size_t i = 0; i < value.n; i++) {
-        const unsigned char c = (unsigned char)value.p[i];
-        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-                           c == '_' || c == '.' || c == '~';
-        kap_buf_addf(path, plain ? "%c" : "%%%02X", c);
-    }
+    kap_url_escape_part(path, value);
 }
 
 enum kap_status kap_influxdb_refused(const struct kap_influxdb_answer *a, struct kap_error *err)

@@ -3,6 +3,7 @@
 #include "base/files.h"
 #include "base/mem.h"
 #include "base/shadow.h"
+#include "base/url.h"
 #include "net/influxdb/query.h"
 
 #include <errno.h>
@@ -21,10 +22,7 @@ static char *copy(struct kap_str s)
 /* Scheme and host: like the reference's client, a path in the URL is not kept. */
 static char *base_of(struct kap_str url)
 {
-    const char *host = memmem(url.p, url.n, "://", 3);
-    const size_t from = host ? (size_t)(host - url.p) + 3 : 0;
-    const char *slash = memchr(url.p + from, '/', url.n - from);
-    return kap_strndup(url.p, slash ? (size_t)(slash - url.p) : url.n);
+    return kap_strndup(url.p, url.n - kap_url_split_at_slash(url).rest.n);
 }
 
 static struct kap_influxdb_settings *settings_new(const struct kap_influxdb_cluster *o)
@@ -267,8 +265,8 @@ void kap_influxdb_identity(struct kap_influxdb *db, struct kap_str cluster, stru
     if (!s)
         return;
     for (size_t i = 0; i < s->nurls; i++) {
-        const char *at = strrchr(s->urls[i], '@'); /* a password stands before it */
-        kap_buf_addf(ret, "%s ", at ? at + 1 : s->urls[i]);
+        const struct kap_url url = kap_url_split_at_slash(kap_str(s->urls[i]));
+        kap_buf_addf(ret, "%s ", url.login.n ? url.address.p : s->urls[i]);
     }
     kap_buf_addf(ret, "%s %08x", s->username, (unsigned)kap_str_hash(kap_str(s->token)));
     kap_influxdb_settings_unref(s);

@@ -1,7 +1,7 @@
 /* The token that stands for a user at InfluxDB 1.x when both sides know a secret (http-shared-secret). */
 #include "net/influxdb/internal.h"
 
-#include "base/escape.h"
+#include "base/base64.h"
 #include "base/json_member.h"
 
 #include <openssl/evp.h>

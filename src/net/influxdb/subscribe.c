@@ -1,8 +1,10 @@
 #include "net/influxdb/subscribe.h"
 
-#include "base/escape.h"
+#include "base/address.h"
+#include "base/base64.h"
 #include "base/mem.h"
 #include "base/random.h"
+#include "base/url.h"
 #include "base/uuid.h"
 
 #include <jansson.h>
@@ -147,59 +149,17 @@ enum kap_status kap_subscribe_read(struct kap_influxdb *db, struct kap_str clust
 
 /* --- destinations --- */
 
-struct destination { /* slices of the URL */
-    struct kap_str scheme, user, token, host, path;
-};
-
-static struct kap_str cut(struct kap_str *s, const char *mark)
-{
-    const size_t n = strlen(mark);
-    const char *at = s->n ? memmem(s->p, s->n, mark, n) : NULL;
-    if (!at)
-        return KAP_STR("");
-    const struct kap_str before = kap_strn(s->p, (size_t)(at - s->p));
-    *s = kap_strn(at + n, s->n - before.n - n);
-    return before;
-}
-
-static struct destination parse(struct kap_str url)
-{
-    struct destination d = { 0 };
-    d.scheme = cut(&url, "://");
-    const char *slash = url.n ? memchr(url.p, '/', url.n) : NULL;
-    struct kap_str authority = slash ? kap_strn(url.p, (size_t)(slash - url.p)) : url;
-    d.path = slash ? kap_strn(slash, url.n - authority.n) : KAP_STR("");
-    struct kap_str user = cut(&authority, "@");
-    d.host = authority;
-    d.user = user;
-    if (user.n && memchr(user.p, ':', user.n)) {
-        d.user = cut(&user, ":");
-        d.token = user;
-    }
-    return d;
-}
-
-static struct kap_str without_port(struct kap_str host)
-{
-    const char *colon = host.n ? memrchr(host.p, ':', host.n) : NULL;
-    return colon ? kap_strn(host.p, (size_t)(colon - host.p)) : host;
-}
-
 int kap_subscribe_udp_port(struct kap_str url)
 {
-    const struct destination d = parse(url);
-    const struct kap_str host = without_port(d.host);
-    int64_t port;
-    if (!kap_str_is(d.scheme, "udp") || host.n >= d.host.n ||
-        !kap_str_to_i64(kap_strn(d.host.p + host.n + 1, d.host.n - host.n - 1), &port))
-        return 0;
-    return port > 0 && port < 65536 ? (int)port : 0;
+    const struct kap_url d = kap_url_split(url);
+    const int port = kap_address_read_port(d.address);
+    return kap_str_is(d.scheme, "udp") && port > 0 ? port : 0;
 }
 
 struct kap_str kap_subscribe_token(struct kap_str url)
 {
-    const struct destination d = parse(url);
-    return kap_str_is(d.user, USER) || kap_str_is(d.user, "%7Esubscriber") ? d.token : KAP_STR("");
+    const struct kap_url d = kap_url_split(url);
+    return kap_str_is(d.user, USER) || kap_str_is(d.user, "%7Esubscriber") ? d.password : KAP_STR("");
 }
 
 void kap_subscribe_url(const struct kap_subscribe_options *o, struct kap_str host, struct kap_str token,
@@ -222,18 +182,18 @@ static bool same_path(struct kap_str a, struct kap_str b)
     return kap_str_eq(a, b);
 }
 
-static bool token_fits(const struct kap_subscribe_options *o, const struct destination *d)
+static bool token_fits(const struct kap_subscribe_options *o, const struct kap_url *d)
 {
     if (!o->tokens.p)
         return d->user.n == 0;
     return (kap_str_is(d->user, USER) || kap_str_is(d->user, "%7Esubscriber")) &&
-           kap_subscribe_token_is_of(d->token, o->tokens);
+           kap_subscribe_token_is_of(d->password, o->tokens);
 }
 
 static bool sends_to(const struct kap_subscribe_options *o, struct kap_str url, struct kap_str host)
 {
-    const struct destination d = parse(url);
-    return kap_str_eq(d.scheme, o->protocol) && kap_str_eq(d.host, host) && same_path(d.path, o->path) &&
+    const struct kap_url d = kap_url_split(url);
+    return kap_str_eq(d.scheme, o->protocol) && kap_str_eq(d.address, host) && same_path(d.rest, o->path) &&
            token_fits(o, &d);
 }
 
@@ -273,10 +233,10 @@ static bool left_over(const struct kap_subscribe_options *o, const struct kap_su
                         kap_subscribe_server(s->name, &id);
     if (!scheme || s->ndestinations != 1)
         return false;
-    const struct kap_str host = parse(s->destinations[0]).host;
+    const struct kap_str host = kap_url_split(s->destinations[0]).address;
     for (size_t i = 0; i < o->nreceivers; i++)
         if (kap_str_eq(host, o->receivers[i].host))
-            return !kap_str_is(i ? without_port(host) : o->host, "localhost");
+            return !kap_str_is(i ? kap_address_split(host).host : o->host, "localhost");
     return false;
 }
 
@@ -287,7 +247,7 @@ static bool fits(const struct kap_subscribe_options *o, const struct kap_subscri
         return false;
     if (kap_str_is(o->protocol, "udp"))
         return kap_subscribe_udp_port(s->destinations[0]) &&
-               kap_str_eq(without_port(parse(s->destinations[0]).host), o->host);
+               kap_str_eq(kap_address_split(kap_url_split(s->destinations[0]).address).host, o->host);
     return kap_str_is(s->mode, "ANY") && sends_to(o, s->destinations[0], r->host);
 }
 

@@ -1,5 +1,6 @@
 #include "net/rpc/impl.h"
 
+#include "base/address.h"
 #include "net/rpc/tls.h"
 #include <stdio.h>
 
@@ -440,35 +441,18 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *foun
     conn_release(c);
 }
 
-bool kap_rpc_split_address(const char *address, char host[256], char port[16])
-{
-    const char *colon = strrchr(address, ':');
-    if (!colon || !colon[1] || strlen(colon + 1) >= 16 || (size_t)(colon - address) >= 256)
-        return false;
-    size_t n = (size_t)(colon - address);
-    const char *from = address;
-    if (n >= 2 && from[0] == '[' && from[n - 1] == ']') {
-        from++;
-        n -= 2;
-    }
-    memcpy(host, from, n);
-    host[n] = '\0';
-    memcpy(port, colon + 1, strlen(colon + 1) + 1);
-    return true;
-}
-
 struct conn *kap_rpc_dial(struct kap_rpc_net *net, const char *address, struct kap_str expected, unsigned attempt)
 {
-    char host[256], port[16];
+    const struct kap_address to = kap_address_split(kap_str(address));
+    KAP_AUTO_FREE char *host = kap_strndup(to.name.p, to.name.n);
     struct conn *c = kap_rpc_conn_new(net);
     c->dialled = true;
     c->attempt = attempt;
     c->address = kap_strdup(address);
     kap_buf_add(&c->expected, expected);
     const struct addrinfo hints = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM };
-    const bool ok = kap_rpc_split_address(address, host, port);
-    c->resolving = ok &&
-                   uv_getaddrinfo(net->config.loop, &c->resolve, on_resolved, host[0] ? host : NULL, port, &hints) == 0;
+    c->resolving = to.port.n && uv_getaddrinfo(net->config.loop, &c->resolve, on_resolved, host[0] ? host : NULL,
+                                               to.port.p, &hints) == 0;
     c->holds += c->resolving;
     return c;
 }

@@ -129,8 +129,6 @@ struct conn *kap_rpc_dial(struct kap_rpc_net *net, const char *address, struct k
 bool kap_rpc_conn_dial_next(struct conn *c);
 /* The IP address of a socket's end, as text. */
 void kap_rpc_ip_text(const struct conn *c, bool own_end, char ret[KAP_IP_BYTES]);
-/* "host:port", "[::1]:port", ":port" */
-bool kap_rpc_split_address(const char *address, char host[256], char port[16]);
 void kap_rpc_call_end(struct kap_rpc_net *net, struct call *call, enum kap_status status, struct kap_str bytes,
                       const struct kap_error *err);
 struct call *kap_rpc_next_call_of(struct kap_rpc_net *net, const struct conn *c);

@@ -1,5 +1,6 @@
 #include "net/rpc/impl.h"
 
+#include "base/address.h"
 #include "base/random.h"
 #include "base/timeouts.h"
 #include "base/version.h"
@@ -133,20 +134,20 @@ static void on_connection(uv_stream_t *s, int status)
 static enum kap_status resolve_bind(struct kap_rpc_net *net, const char *address, struct sockaddr_storage *ret,
                                     struct kap_error *err)
 {
-    char host[256], port[16];
-    if (!kap_rpc_split_address(address, host, port))
+    const struct kap_address a = kap_address_split(kap_str(address));
+    KAP_AUTO_FREE char *host = kap_strndup(a.name.p, a.name.n);
+    if (a.port.n == 0)
         return kap_fail(err, KAP_EINVAL, "rpc bind-address '%s' is not host:port", address);
     if (!host[0]) { /* all addresses, both families */
-        char *end;
-        const long number = strtol(port, &end, 10);
-        if (*end || number < 0 || number > 65535)
+        const int number = kap_address_read_port(kap_str(address));
+        if (number < 0)
             return kap_fail(err, KAP_EINVAL, "rpc bind-address '%s' has a bad port", address);
-        uv_ip6_addr("::", (int)number, (struct sockaddr_in6 *)ret);
+        uv_ip6_addr("::", number, (struct sockaddr_in6 *)ret);
         return KAP_OK;
     }
     const struct addrinfo hints = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
     uv_getaddrinfo_t req;
-    const int code = uv_getaddrinfo(net->config.loop, &req, NULL, host, port, &hints);
+    const int code = uv_getaddrinfo(net->config.loop, &req, NULL, host, a.port.p, &hints);
     if (code != 0)
         return kap_fail(err, KAP_EIO, "rpc bind-address '%s': %s", address, uv_strerror(code));
     memcpy(ret, req.addrinfo->ai_addr, req.addrinfo->ai_addrlen);

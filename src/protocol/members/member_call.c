@@ -1,6 +1,7 @@
 /* Adding and removing members: operators' commands, what members ask each other for, and the answers. */
 #include "protocol/members/member_impl.h"
 
+#include "base/address.h"
 #include "protocol/members/keyring.h"
 #include "net/rpc/tls.h"
 
@@ -253,8 +254,8 @@ static void prepared(struct kap_members *m, struct asked *a, const struct kap_me
 void kap_members_moved(struct kap_members *m, struct kap_str ip)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    kap_buf_addf(&b, memchr(ip.p, ':', ip.n) ? "[%.*s]:%.*s" : "%.*s:%.*s", KAP_STR_ARG(ip),
-                 KAP_STR_ARG(members_port(m->self.rpc_address)));
+    kap_buf_addf(&b, KAP_HOST_FORMAT ":%.*s", KAP_HOST_ARG(ip),
+                 KAP_STR_ARG(kap_address_split(m->self.rpc_address).port));
     if (!(m->self.fixed & KAP_FIXED_RPC))
         take_reached(m, kap_buf_str(&b));
 }
@@ -561,7 +562,7 @@ static void find_caller(struct kap_members *m, const Kap__Rpc__MemberCall *call,
         members_reply(m, call_id, kap_fail(&err, KAP_ELIMIT, "too many ask to add member %s", m->self.id), &err);
         return;
     }
-    const struct kap_str port = members_port(caller.rpc_address);
+    const struct kap_str port = kap_address_split(caller.rpc_address).port;
     caller.key = key;
     struct reach *r = members_reach_new(m, &caller, caller_found);
     r->call = call_id;

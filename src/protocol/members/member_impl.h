@@ -143,7 +143,6 @@ void members_join_finished(struct kap_members *m, uint64_t token, enum kap_statu
 /* --- member_reach.c --- */
 
 bool members_is_local(struct kap_str host); /* a name that means another machine on each machine */
-struct kap_str members_host(struct kap_str address);
 /* Is this the RPC address of a member, as far as one can see? */
 enum kap_status members_check_address(const struct kap_members *m, struct kap_str address, struct kap_error *err);
 /* Why no member answered there, and what to do; err->msg is the connection's error. */
@@ -160,6 +159,5 @@ void members_reach_heard(struct kap_members *m, const struct asked *a, const str
 void members_reach_free(struct reach *r);
 /* The member's addresses once its RPC address is known. */
 void members_use_address(struct kap_member_info *info, struct kap_str rpc_address);
-struct kap_str members_port(struct kap_str address); /* "9091" */
 
 #endif

@@ -1,6 +1,8 @@
 /* Servers that ask to be added to this one's cluster, or to a new one: see member_join.c. */
 #include "protocol/members/member_join_impl.h"
 
+#include "base/address.h"
+
 #define PATIENCE_NS (3 * KAP_S) /* for servers that do not answer yet, before a cluster is formed without them */
 
 /* Takes `w`. */
@@ -95,7 +97,7 @@ static void begin_add(struct kap_members *m, struct joiner *w)
         add_at(m, w, kap_str(p->address));
         return;
     }
-    const struct kap_str port = members_port(w->info.rpc_address);
+    const struct kap_str port = kap_address_split(w->info.rpc_address).port;
     struct reach *r = members_reach_new(m, &w->info, joiner_found);
     r->call = w->call;
     members_reach_try(r, w->info.rpc_address, KAP_STR(""));

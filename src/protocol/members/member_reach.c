@@ -1,19 +1,10 @@
 /* Addresses of members: what operators type, and under which one a member is reached. */
 #include "protocol/members/member_impl.h"
 
+#include "base/address.h"
+#include "base/url.h"
+
 #include <stdlib.h>
-
-struct kap_str members_host(struct kap_str address)
-{
-    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
-    return colon ? kap_strn(address.p, (size_t)(colon - address.p)) : address;
-}
-
-struct kap_str members_port(struct kap_str address)
-{
-    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
-    return colon ? kap_strn(colon + 1, (size_t)(address.p + address.n - colon - 1)) : KAP_STR("");
-}
 
 bool members_is_local(struct kap_str host)
 {
@@ -28,10 +19,9 @@ bool members_is_local(struct kap_str host)
 
 enum kap_status members_check_address(const struct kap_members *m, struct kap_str address, struct kap_error *err)
 {
-    const struct kap_str host = members_host(address), port = members_port(address),
-                         usual = members_port(m->self.rpc_address);
-    int64_t number;
-    if (address.n && memmem(address.p, address.n, "://", 3))
+    const struct kap_str host = kap_address_split(address).host, port = kap_address_split(address).port,
+                         usual = kap_address_split(m->self.rpc_address).port;
+    if (kap_url_split(address).has_scheme)
         return kap_fail(err, KAP_EINVAL,
                         "'%.*s' is a URL: give the member's RPC address as host:port, e.g. serverB:%.*s",
                         KAP_STR_ARG(address), KAP_STR_ARG(usual));
@@ -39,10 +29,10 @@ enum kap_status members_check_address(const struct kap_members *m, struct kap_st
         return kap_fail(err, KAP_EINVAL, "'%.*s' is not an RPC address: give host:port, e.g. %.*s:%.*s",
                         KAP_STR_ARG(address), KAP_STR_ARG(host.n && host.p[0] != ':' ? host : KAP_STR("serverB")),
                         KAP_STR_ARG(usual));
-    if (memchr(host.p, ':', host.n) && host.p[0] != '[')
+    if (kap_host_needs_brackets(host))
         return kap_fail(err, KAP_EINVAL, "'%.*s': write an IPv6 address in brackets, e.g. [fd00::2]:%.*s",
                         KAP_STR_ARG(address), KAP_STR_ARG(usual));
-    if (!kap_str_to_i64(port, &number) || number < 1 || number > UINT16_MAX)
+    if (kap_address_read_port(address) < 1)
         return kap_fail(err, KAP_EINVAL,
                         "'%.*s' is not a port (1 to 65535): the RPC port is usually %.*s, as in %.*s:%.*s",
                         KAP_STR_ARG(port), KAP_STR_ARG(usual), KAP_STR_ARG(host), KAP_STR_ARG(usual));
@@ -52,10 +42,11 @@ enum kap_status members_check_address(const struct kap_members *m, struct kap_st
 enum kap_status members_explain(const struct kap_members *m, const char *address, enum kap_status status,
                                 struct kap_error *err)
 {
-    const struct kap_str typed = kap_str(address), host = members_host(typed), port = members_port(typed);
-    const struct kap_str usual = members_port(m->self.rpc_address);
-    const bool is_gossip = kap_str_eq(port, members_port(m->self.gossip_address));
-    const bool is_api = kap_str_eq(port, members_port(m->self.api_address));
+    const struct kap_str typed = kap_str(address), host = kap_address_split(typed).host,
+                         port = kap_address_split(typed).port;
+    const struct kap_str usual = kap_address_split(m->self.rpc_address).port;
+    const bool is_gossip = kap_str_eq(port, kap_address_split(m->self.gossip_address).port);
+    const bool is_api = kap_str_eq(port, kap_address_split(m->self.api_address).port);
     const struct kap_error why = *err;
     if (strstr(why.msg, "cannot be resolved")) /* the port does not matter yet */
         return kap_fail(err, status, "%s: %s", address, why.msg);
@@ -73,14 +64,14 @@ enum kap_status members_explain(const struct kap_members *m, const char *address
 
 static void set_address(struct kap_str *address, struct kap_str host)
 {
-    char *text = kap_asprintf("%.*s:%.*s", KAP_STR_ARG(host), KAP_STR_ARG(members_port(*address)));
+    char *text = kap_asprintf("%.*s:%.*s", KAP_STR_ARG(host), KAP_STR_ARG(kap_address_split(*address).port));
     free((void *)(uintptr_t)address->p);
     *address = kap_str(text);
 }
 
 void members_use_address(struct kap_member_info *info, struct kap_str rpc_address)
 {
-    const struct kap_str host = members_host(rpc_address);
+    const struct kap_str host = kap_address_split(rpc_address).host;
     const bool as_it_says = kap_str_eq(rpc_address, info->rpc_address);
     struct {
         unsigned bit;
@@ -88,7 +79,7 @@ void members_use_address(struct kap_member_info *info, struct kap_str rpc_addres
     } others[] = { { KAP_FIXED_GOSSIP, &info->gossip_address }, { KAP_FIXED_API, &info->api_address } };
     for (size_t i = 0; i < KAP_COUNT(others); i++) {
         const bool wrong = !as_it_says ||
-                           (members_is_local(members_host(*others[i].address)) && !members_is_local(host));
+                           (members_is_local(kap_address_split(*others[i].address).host) && !members_is_local(host));
         if (wrong && !(info->fixed & others[i].bit))
             set_address(others[i].address, host);
     }
@@ -125,10 +116,9 @@ void members_reach_free(struct reach *r)
 
 void members_reach_try(struct reach *r, struct kap_str host, struct kap_str port)
 {
-    const bool is_ipv6 = port.n && host.n && host.p[0] != '[' && memchr(host.p, ':', host.n);
     if (host.n == 0 || r->n == KAP_COUNT(r->tries))
         return;
-    char *address = port.n ? kap_asprintf(is_ipv6 ? "[%.*s]:%.*s" : "%.*s:%.*s", KAP_STR_ARG(host), KAP_STR_ARG(port))
+    char *address = port.n ? kap_asprintf(KAP_HOST_FORMAT ":%.*s", KAP_HOST_ARG(host), KAP_STR_ARG(port))
                            : kap_strndup(host.p, host.n);
     for (size_t i = 0; i < r->n; i++)
         if (strcmp(r->tries[i].address, address) == 0) {

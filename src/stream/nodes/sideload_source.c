@@ -11,6 +11,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "base/yaml.h"
 #include "stream/runtime/util.h"
 
@@ -210,21 +211,21 @@ enum kap_status kap_sideload_source_load(struct kap_sideload_source *s, struct k
 
 static enum kap_status locate(struct kap_sideload_source *s, struct kap_str source, struct kap_error *err)
 {
-    if (kap_str_has_prefix(source, KAP_STR("file://"))) {
+    const struct kap_url url = kap_url_split(source);
+    if (kap_str_is(url.scheme, "file")) {
         const struct kap_str path = { source.p + 7, source.n - 7 };
         if (!path.n || path.p[0] != '/')
             return kap_fail(err, KAP_EINVAL, "sideload source path must be absolute \"%.*s\"", KAP_STR_ARG(path));
         s->dir = kap_strndup(path.p, path.n);
         return KAP_OK;
     }
-    if (kap_str_has_prefix(source, KAP_STR("http://")) || kap_str_has_prefix(source, KAP_STR("https://"))) {
+    if (kap_url_is_http(source)) {
         s->url = kap_strndup(source.p, source.n);
         return KAP_OK;
     }
-    const char *colon = memmem(source.p, source.n, "://", 3);
-    if (colon)
+    if (url.has_scheme)
         return kap_fail(err, KAP_EINVAL, "unsupported source scheme \"%.*s\", must be 'file', 'http', or 'https'",
-                        (int)(colon - source.p), source.p);
+                        KAP_STR_ARG(url.scheme));
     const struct kap_httppost_endpoint *e = s->services->httppost_endpoint(s->services->ctx, source);
     if (!e)
         return kap_fail(err, KAP_EINVAL, "Specified endpoint does not exist: %.*s", KAP_STR_ARG(source));

@@ -1,5 +1,5 @@
 #include "stream/runtime/util.h"
-#include "base/escape.h"
+#include "base/base64.h"
 #include "base/mem.h"
 #include "stream/runtime/services.h"
 

@@ -1,6 +1,7 @@
 /* A URL is read to its last character, or refused. */
 #include "seeded.h"
 
+#include "base/address.h"
 #include "base/mem.h"
 #include "base/url.h"
 
@@ -56,8 +57,8 @@ static void check_parts(struct kap_random *r)
     OK(kap_url_parse_http(kap_buf_str(&text), &url, &err), &err);
     STR_EQ(url.scheme, p.scheme);
     STR_EQ(url.login, p.login);
-    STR_EQ(url.host, p.host);
-    STR_EQ(url.port, p.port);
+    STR_EQ(kap_address_split(url.address).host, p.host);
+    STR_EQ(kap_address_split(url.address).port, p.port + (*p.port != 0));
     STR_EQ(url.rest, p.rest);
 
     kap_buf_adds(&text, ONE_OF(r, " ", ", ", "\n"));
@@ -82,8 +83,8 @@ static void check_damaged(struct kap_random *r)
     kap_buf_adds(&text, good.p + at);
     if (kap_url_parse_http(kap_buf_str(&text), &url, NULL) != KAP_OK)
         return;
-    KAP_AUTO_FREE char *origin = kap_asprintf("%.*s://%.*s%.*s%.*s", KAP_STR_ARG(url.scheme), KAP_STR_ARG(url.login),
-                                              KAP_STR_ARG(url.host), KAP_STR_ARG(url.port));
+    KAP_AUTO_FREE char *origin = kap_asprintf("%.*s://%.*s%.*s", KAP_STR_ARG(url.scheme), KAP_STR_ARG(url.login),
+                                              KAP_STR_ARG(url.address));
     KAP_AUTO_FREE char *whole = kap_asprintf("%s%.*s", origin, KAP_STR_ARG(url.rest));
     STR_EQ(kap_str_trim(kap_buf_str(&text)), whole);
     CURLU *u = curl_url();
