@@ -2,20 +2,18 @@
 
 #include "base/activity.h"
 #include "base/address.h"
+#include "base/authorities.h"
 #include "base/blocked.h"
 #include "base/buf.h"
+#include "base/clock.h"
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "base/stopping.h"
 #include "base/url.h"
 
-#include <dirent.h>
-#include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 static const char *environment(const char *one, const char *other)
 {
@@ -65,95 +63,51 @@ static void set_direct(CURL *h, const char *url)
     curl_easy_setopt(h, CURLOPT_NOPROXY, all.p);
 }
 
-/* --- authorities --- */
+/* --- connections --- */
 
-#define SYSTEM_FILE "/etc/ssl/certs/ca-certificates.crt"
-#define SYSTEM_FOLDER "/etc/ssl/certs" /* all that is in it is in the file as well */
+enum { IDLE_MAX_S = 118 }; /* libcurl's default */
 
-static char authorities[32]; /* path of a file in memory: the files of SSL_CERT_DIR in one; "": it adds nothing */
+/* The start of the latest request that timed out on a reused connection, by the monotonic clock; 0: none did. */
+static _Atomic int64_t silent_since_ns;
 
-static void add_file(FILE *to, const char *path)
+void kap_http_note_result(CURL *h, CURLcode code)
 {
-    char chunk[8192];
-    FILE *f = fopen(path, "re");
-    for (size_t n; f && (n = fread(chunk, 1, sizeof chunk, f)) > 0;)
-        fwrite(chunk, 1, n, to);
-    if (f)
-        fclose(f);
-    fputc('\n', to);
-}
-
-/* Every file counts, whatever its name: libcurl alone finds those only that are named by their hash. */
-static void add_folder(FILE *to, const char *folder)
-{
-    DIR *d = opendir(folder);
-    for (const struct dirent *e; d && (e = readdir(d)) != NULL;) {
-        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
-        if (e->d_name[0] != '.')
-            add_file(to, path);
-    }
-    if (d)
-        closedir(d);
-}
-
-/* What SSL_CERT_DIR adds to the file that is read anyway. */
-static bool add_folders(FILE *to, bool has_systems)
-{
-    bool adds = false;
-    for (const char *p = getenv("SSL_CERT_DIR"); p && *p;) {
-        const size_t n = strcspn(p, ":");
-        KAP_AUTO_FREE char *folder = kap_strndup(p, n);
-        for (size_t end = n; end > 1 && folder[end - 1] == '/';)
-            folder[--end] = '\0';
-        const bool is_systems = strcmp(folder, SYSTEM_FOLDER) == 0;
-        if (!is_systems)
-            add_folder(to, folder);
-        else if (!has_systems)
-            add_file(to, SYSTEM_FILE);
-        adds |= !is_systems || !has_systems;
-        p += n + (p[n] == ':');
-    }
-    return adds;
-}
-
-/* A path, as libcurl copies what it gets as a text for each request. */
-static void gather_authorities(void)
-{
-    const char *file = getenv("SSL_CERT_FILE");
-    const bool is_systems = !file || !*file || strcmp(file, SYSTEM_FILE) == 0;
-    const int fd = memfd_create("authorities", MFD_CLOEXEC);
-    FILE *all = fd >= 0 ? fdopen(fd, "w") : NULL;
-    if (!all)
+    long opened = 0, sent = 0;
+    curl_off_t took_us = 0;
+    if (code != CURLE_OPERATION_TIMEDOUT)
         return;
-    if (!add_folders(all, is_systems)) {
-        fclose(all);
-        return;
-    }
-    add_file(all, is_systems ? SYSTEM_FILE : file);
-    fflush(all); /* and it stays open */
-    snprintf(authorities, sizeof authorities, "/proc/self/fd/%d", fd);
+    curl_easy_getinfo(h, CURLINFO_NUM_CONNECTS, &opened);
+    curl_easy_getinfo(h, CURLINFO_REQUEST_SIZE, &sent);
+    curl_easy_getinfo(h, CURLINFO_TOTAL_TIME_T, &took_us);
+    if (opened == 0 && sent > 0)
+        silent_since_ns = kap_clock_mono(&kap_clock_system) - took_us * KAP_US;
 }
 
-static void trust(CURL *h, const char *ca_file)
+/* A firewall that has forgotten one connection has forgotten the other idle ones too, and each would cost another time-out.
+ * libcurl compares whole seconds, and its versions disagree about a limit of 0. */
+static void avoid_silent_connections(CURL *h)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    const char *file = getenv("SSL_CERT_FILE");
-    pthread_once(&once, gather_authorities);
-    if (ca_file && *ca_file)
-        curl_easy_setopt(h, CURLOPT_CAINFO, ca_file);
-    else if (*authorities)
-        curl_easy_setopt(h, CURLOPT_CAINFO, authorities);
-    else if (file && access(file, R_OK) == 0)
-        curl_easy_setopt(h, CURLOPT_CAINFO, file);
+    const int64_t since_ns = silent_since_ns;
+    const int64_t idle_s = since_ns ? (kap_clock_mono(&kap_clock_system) - since_ns) / KAP_S - 1 : IDLE_MAX_S;
+    if (idle_s < 1)
+        curl_easy_setopt(h, CURLOPT_FRESH_CONNECT, 1L);
+    else if (idle_s < IDLE_MAX_S)
+        curl_easy_setopt(h, CURLOPT_MAXAGE_CONN, (long)idle_s);
 }
 
 void kap_http_set_up(CURL *h, struct kap_http_tls tls)
 {
     curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(h, CURLOPT_USERAGENT, KAP_USER_AGENT);
+    /* With HTTP/2 a time-out ends only the stream, and the next request takes the same dead connection. */
+    curl_easy_setopt(h, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    avoid_silent_connections(h);
+    /* A request ends without waiting for a silent name server. The thread of the lookup ends later by itself. */
+    curl_easy_setopt(h, CURLOPT_QUICK_EXIT, 1L);
     curl_easy_setopt(h, CURLOPT_SSL_VERIFYPEER, tls.skip_verify ? 0L : 1L);
     curl_easy_setopt(h, CURLOPT_SSL_VERIFYHOST, tls.skip_verify ? 0L : 2L);
-    trust(h, tls.ca_file);
+    kap_authorities_trust(h, tls.ca_file);
     if (tls.cert_file && *tls.cert_file)
         curl_easy_setopt(h, CURLOPT_SSLCERT, tls.cert_file);
     if (tls.key_file && *tls.key_file)
@@ -178,6 +132,7 @@ CURLcode kap_http_perform(CURL *h, const _Atomic bool *cancel)
     kap_wait_begin("an HTTP response");
     const CURLcode code = curl_easy_perform(h);
     kap_wait_end();
+    kap_http_note_result(h, code);
     return code;
 }
 

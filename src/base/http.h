@@ -4,8 +4,11 @@
 #define KAP_BASE_HTTP_H
 
 #include "base/str.h"
+#include "base/version.h"
 
 #include <curl/curl.h>
+
+#define KAP_USER_AGENT "kapacitor/" KAP_VERSION
 
 /* Sets the request's URL, and the proxy that the environment names for it. As in Go programs, HTTP_PROXY counts in capital
  * letters too, and this machine's own addresses are asked directly, whatever no_proxy says.
@@ -15,15 +18,15 @@ void kap_http_url(CURL *h, struct kap_str url);
 void kap_http_proxy(CURL *h, const char *proxy);
 /* The paths of PEM files; NULL and "" mean none. */
 struct kap_http_tls {
-    /* Whose certificates the server may have. Without it: the system's and, as in Go programs, those that SSL_CERT_FILE
-     * and the folders of SSL_CERT_DIR name. */
-    const char *ca_file;
+    const char *ca_file;              /* see base/authorities.h */
     const char *cert_file, *key_file; /* of this client */
     bool skip_verify;
 };
-/* What every client of this program has: only HTTP and HTTPS, no signals, and TLS as given. Once for a handle, and after
- * curl_easy_reset(). */
+/* What every client of this program has: only HTTP/1.1, a User-Agent, no signals, no wait for the resolver beyond the time limit, and
+ * TLS as given. Once for a handle, and after curl_easy_reset(); options that differ are set afterwards. */
 void kap_http_set_up(CURL *h, struct kap_http_tls tls);
+/* For requests of a multi handle. After a time-out on a reused connection, no request takes one that has been idle as long. */
+void kap_http_note_result(CURL *h, CURLcode code);
 /* Follows redirects, as Go programs do; a POST remains a POST, with its body. */
 void kap_http_follow(CURL *h);
 /* As curl_easy_perform(). CURLE_ABORTED_BY_CALLBACK within a second when *cancel becomes true (`cancel` may be NULL), and

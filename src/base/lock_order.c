@@ -120,6 +120,7 @@ static const char *const order[] = {
     "template",
     "base/timer",
     "base/pool",
+    "base/authorities",
 };
 
 static _Thread_local const struct kap_lock_rank *held[KAP_COUNT(order)];

@@ -3,6 +3,7 @@ sources += files(
     'actor.c',
     'address.c',
     'arena.c',
+    'authorities.c',
     'base64.c',
     'blocked.c',
     'buf.c',

@@ -152,7 +152,6 @@ static void begin_request(struct calendars *c, struct source *s)
     curl_easy_setopt(h, CURLOPT_WRITEDATA, &s->body);
     curl_easy_setopt(h, CURLOPT_PRIVATE, s);
     curl_easy_setopt(h, CURLOPT_FORBID_REUSE, 1L); /* the next request is minutes away */
-    curl_easy_setopt(h, CURLOPT_QUICK_EXIT, 1L);   /* its end does not wait for a name server that is silent */
     curl_multi_add_handle(c->multi, h);
     c->requests++;
 }

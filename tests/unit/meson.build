@@ -56,6 +56,7 @@ unit_tests = {
     ],
     'base': [
         'activity',
+        'authorities',
         'blocked',
         'collections',
         'cron',

@@ -102,15 +102,12 @@ static void set_up(struct kap_channel *c, const struct kap_channel_options *o)
         curl_easy_setopt(e, CURLOPT_URL, url);
         kap_http_proxy(e, "");
         curl_easy_setopt(e, CURLOPT_SSL_ENABLE_ALPN, 0L); /* it would announce HTTP */
-        if (o->ca_file)                                   /* it replaces the system's authorities */
-            curl_easy_setopt(e, CURLOPT_CAPATH, NULL);
     }
     kap_http_set_up(e, (struct kap_http_tls){ .ca_file = o->ca_file,
                                               .cert_file = o->cert_file,
                                               .key_file = o->key_file,
                                               .skip_verify = o->skip_verify });
     curl_easy_setopt(e, CURLOPT_CONNECT_ONLY, 1L);
-    curl_easy_setopt(e, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)(o->timeout_ns / KAP_MS));
     curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, watch_cancel);

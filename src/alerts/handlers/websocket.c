@@ -2,6 +2,7 @@
 
 #include "base/base64.h"
 #include "base/buf.h"
+#include "base/http.h"
 #include "base/mem.h"
 #include "base/random.h"
 
@@ -122,6 +123,7 @@ enum kap_status kap_websocket_begin(struct kap_websocket *ws, const char *host, 
     kap_base64(&key, kap_strn(nonce, sizeof nonce));
     kap_buf_addf(&ask,
                  "GET %.*s HTTP/1.1\r\nHost: %s\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                 "User-Agent: " KAP_USER_AGENT "\r\n"
                  "Sec-WebSocket-Key: %s\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: %s\r\n\r\n",
                  KAP_STR_ARG(path), host, key.p, protocol);
     KAP_TRY(kap_channel_write(ws->channel, kap_buf_str(&ask), err));

@@ -14,7 +14,6 @@
 #include "base/shadow.h"
 #include "base/timeouts.h"
 #include "base/url.h"
-#include "base/version.h"
 
 #include <jansson.h>
 #include <linux/sockios.h>
@@ -193,7 +192,6 @@ static void set_transport(struct kap_http_send *s)
     curl_easy_setopt(e, CURLOPT_PREREQDATA, s);
     curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, s->env.careful ? 1L : 0L); /* an old connection may not work any more */
     curl_easy_setopt(e, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L); /* headers of a proxy are not part of the response */
-    curl_easy_setopt(e, CURLOPT_USERAGENT, "kapacitor/" KAP_VERSION);
 }
 
 /* A proxy in front of a service may reject large requests with 413, even if the service itself has no limit. */
@@ -375,6 +373,7 @@ static bool may_have_arrived(const struct kap_http_send *s, CURLcode code)
 enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,
                                      struct kap_error *err)
 {
+    kap_http_note_result(s->easy, code);
     const struct kap_url url = kap_url_split(s->out.url);
     const struct kap_str host = url.has_scheme ? url.address : KAP_STR("(no URL)");
     if (s->status == 0 && s->blocked[0] && !s->has_tried && code == CURLE_COULDNT_CONNECT) {

@@ -68,12 +68,12 @@ static struct curl_slist *add_credentials(CURL *h, const struct kap_influxdb_set
 struct curl_slist *kap_influxdb_set_up(CURL *h, const struct kap_influxdb_settings *s, struct curl_slist *headers)
 {
     kap_http_follow(h);
-    curl_easy_setopt(h, CURLOPT_USERAGENT, "KapacitorInfluxDBClient");
     curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)(KAP_INFLUXDB_TIMEOUT_NS / 1000000));
     kap_http_set_up(h, (struct kap_http_tls){ .ca_file = s->ssl_ca,
                                               .cert_file = s->ssl_cert,
                                               .key_file = s->ssl_key,
                                               .skip_verify = s->insecure_skip_verify });
+    curl_easy_setopt(h, CURLOPT_USERAGENT, "KapacitorInfluxDBClient");
     headers = add_credentials(h, s, headers);
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
     return headers;
@@ -112,6 +112,7 @@ void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const ch
 void kap_influxdb_end(CURL *h, CURLcode code, struct kap_influxdb_answer *a)
 {
     curl_off_t retry_after_s = 0;
+    kap_http_note_result(h, code);
     if (code == CURLE_OK) {
         curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &a->status);
         curl_easy_getinfo(h, CURLINFO_RETRY_AFTER, &retry_after_s);

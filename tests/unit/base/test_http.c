@@ -4,7 +4,8 @@
 #include "base/http.h"
 #include "test.h"
 
-#include <stdarg.h>
+#include <netdb.h>
+#include <semaphore.h>
 
 static size_t drop(char *p, size_t size, size_t n, void *ctx)
 {
@@ -131,6 +132,68 @@ TEST(headers)
     assert_non_null(strstr(server->heads[0], "X-Two: two    lines\r\n"));
     assert_non_null(strstr(server->heads[0], "X-Three: 3\r\n"));
     sink_close(server);
+}
+
+static void set_up_request(CURL *h, const char *host, int port, long timeout_ms)
+{
+    KAP_AUTO_FREE char *url = kap_asprintf("http://%s:%d/", host, port);
+    curl_easy_reset(h);
+    kap_http_set_up(h, (struct kap_http_tls){ 0 });
+    kap_http_url(h, kap_str(url));
+    kap_http_proxy(h, "");
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, drop);
+    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, timeout_ms);
+}
+
+TEST(no_idle_connection_is_used_after_a_time_out)
+{
+    struct http_sink *server = sink_open(0);
+    CURL *h = curl_easy_init();
+    for (int i = 0; i < 4; i++) {
+        set_up_request(h, "127.0.0.1", server->port, 0);
+        curl_easy_setopt(h, CURLOPT_FRESH_CONNECT, (long)(i < 3));
+        assert_int_equal(kap_http_perform(h, NULL), CURLE_OK);
+    }
+    assert_int_equal(sink_connected(server), 3);
+    assert_non_null(strstr(server->heads[0], "\r\nUser-Agent: kapacitor/" KAP_VERSION "\r\n"));
+    server->status = 0;
+    set_up_request(h, "127.0.0.1", server->port, 2100);
+    assert_int_equal(kap_http_perform(h, NULL), CURLE_OPERATION_TIMEDOUT);
+    server->status = 200;
+    set_up_request(h, "127.0.0.1", server->port, 0);
+    assert_int_equal(kap_http_perform(h, NULL), CURLE_OK);
+    assert_int_equal(sink_connected(server), 4);
+    curl_easy_cleanup(h);
+    sink_close(server);
+}
+
+static sem_t lookup_began;
+static atomic_bool lookup_ended;
+
+/* In place of the C library's: the name servers are silent. The other tests look up no name. */
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **ret)
+{
+    sem_post(&lookup_began);
+    sleep(20);
+    lookup_ended = true;
+    return EAI_AGAIN;
+}
+
+TEST(a_request_ends_while_its_lookup_hangs)
+{
+    int running;
+    CURL *h = curl_easy_init();
+    CURLM *multi = curl_multi_init();
+    sem_init(&lookup_began, 0, 0);
+    set_up_request(h, "silent.invalid", 80, 0);
+    curl_multi_add_handle(multi, h);
+    curl_multi_perform(multi, &running);
+    assert_int_equal(running, 1);
+    sem_wait(&lookup_began);
+    curl_multi_remove_handle(multi, h);
+    curl_easy_cleanup(h);
+    curl_multi_cleanup(multi);
+    assert_false(lookup_ended);
 }
 
 int main(void)
