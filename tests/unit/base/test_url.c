@@ -1,11 +1,14 @@
-/* A URL is read to its last character, or refused. */
+/* URLs, addresses, percent encoding and base64, compared with libcurl and OpenSSL. */
 #include "seeded.h"
 
 #include "base/address.h"
+#include "base/base64.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/url.h"
 
 #include <curl/curl.h>
+#include <openssl/evp.h>
 
 TEST(mistakes_are_named)
 {
@@ -97,6 +100,107 @@ static void check_damaged(struct kap_random *r)
 TEST(no_character_is_left_unread)
 {
     for_seeds(20000, check_damaged);
+}
+
+static void add_random_bytes(struct kap_random *r, struct kap_buf *out)
+{
+    kap_buf_adds(out, "");
+    for (uint64_t n = kap_random_below(r, 12); n; n--) {
+        if (kap_random_below(r, 2))
+            kap_buf_addc(out, (char)kap_random_below(r, 256));
+        else
+            kap_buf_adds(out, ONE_OF(r, "%", "%2", "f", "+", " ", "@", ":", "://", "/", "?", "#"));
+    }
+}
+
+TEST(malformed_urls_are_split)
+{
+    static const char *const cases[][6] = {
+        { "curl http://a:b:c@d e@h:x/p@q?r#s", "curl http", "a", "b:c@d e", "h:x", "/p@q" },
+        { "://:p@", "", "", "p", "", "" },
+        { "a@h#/p", "", "a", "", "h", "" },
+        { "http://u:p@{{ .Host }}?to=a://b@c", "http", "u", "p", "{{ .Host }}", "" },
+        { NULL, "", "", "", "", "" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        const struct kap_url url = kap_url_split(kap_str(cases[i][0]));
+        const struct kap_str parts[] = { url.scheme, url.user, url.password, url.address, url.path };
+        for (size_t k = 0; k < KAP_COUNT(parts); k++)
+            STR_EQ(parts[k], cases[i][k + 1]);
+    }
+    STR_EQ(kap_url_split_at_slash(KAP_STR("tcp://u:a#b?c@h/p@q")).password, "a#b?c");
+}
+
+static void check_address(struct kap_random *r)
+{
+    const char *name = ONE_OF(r, "", "a.example", "192.0.2.1", "::", "2001:db8::1", "fe80::1%eth0");
+    const int port = (int)kap_random_below(r, 70000);
+    KAP_AUTO_FREE char *host = kap_asprintf(KAP_HOST_FORMAT, KAP_HOST_ARG(kap_str(name)));
+    KAP_AUTO_FREE char *joined = kap_asprintf("%s:%d", host, port), *bare = kap_asprintf("%s:%d", name, port);
+    STR_EQ(kap_address_split(kap_str(joined)).host, host);
+    STR_EQ(kap_address_split(kap_str(bare)).name, name);
+    STR_EQ(kap_address_split(kap_str(host)).name, name);
+    STR_EQ(kap_address_split_optional(kap_str(joined)).name, name);
+    STR_EQ(kap_address_split_optional(kap_str(name)).name, name);
+    assert_int_equal(kap_address_read_port(kap_str(joined)), port <= 65535 ? port : -1);
+    assert_int_equal(kap_address_read_port(kap_str(host)), -1);
+}
+
+TEST(a_joined_address_is_split_again)
+{
+    for_seeds(500, check_address);
+}
+
+static void check_percent(struct kap_random *r)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    KAP_AUTO_BUF struct kap_buf plain = { 0 }, part = { 0 }, form = { 0 }, link = { 0 };
+    int n = 0;
+    add_random_bytes(r, &plain);
+    const struct kap_str s = kap_buf_str(&plain);
+    char *encoded = curl_easy_escape(NULL, s.p, (int)s.n), *decoded = curl_easy_unescape(NULL, s.p, (int)s.n, &n);
+    kap_url_escape_part(&part, s);
+    kap_url_escape(&form, s);
+    kap_link_escape(&link, s);
+    STR_EQ(kap_buf_str(&part), encoded);
+    assert_true(kap_str_eq(kap_percent_decode(arena, s, 0), kap_strn(decoded, (size_t)n)));
+    assert_true(kap_str_eq(kap_percent_decode(arena, kap_buf_str(&form), KAP_PERCENT_FORM), s));
+    assert_true(kap_str_eq(kap_percent_decode(arena, kap_buf_str(&link), 0), s));
+    assert_null(strpbrk(kap_buf_str(&link).p, " /?#"));
+    curl_free(encoded);
+    curl_free(decoded);
+}
+
+TEST(percent_encoding_equals_that_of_libcurl)
+{
+    for_seeds(5000, check_percent);
+}
+
+static void check_base64(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf plain = { 0 }, usual = { 0 }, url = { 0 }, back = { 0 };
+    char want[64];
+    add_random_bytes(r, &plain);
+    const struct kap_str s = kap_buf_str(&plain);
+    EVP_EncodeBlock((unsigned char *)want, (const unsigned char *)s.p, (int)s.n);
+    kap_base64(&usual, s);
+    STR_EQ(kap_buf_str(&usual), want);
+    assert_true(kap_base64_decode(&back, kap_str(want)) && kap_str_eq(kap_buf_str(&back), s));
+    kap_buf_reset(&back);
+    kap_base64url(&url, s);
+    assert_null(strpbrk(kap_buf_str(&url).p, "+/="));
+    assert_true(kap_base64url_decode(&back, kap_buf_str(&url)) && kap_str_eq(kap_buf_str(&back), s));
+}
+
+TEST(base64_equals_that_of_openssl_and_other_forms_are_refused)
+{
+    static const char *const bad[][2] = { { "YQ", "YQ==" }, { "Y===", "Y" }, { "Y=Q=", "YQ\n" }, { "-_-_", "+/+/" } };
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    for_seeds(5000, check_base64);
+    for (size_t i = 0; i < KAP_COUNT(bad); i++) {
+        assert_false(kap_base64_decode(&out, kap_str(bad[i][0])));
+        assert_false(kap_base64url_decode(&out, kap_str(bad[i][1])));
+    }
 }
 
 int main(void)

@@ -764,11 +764,12 @@ TEST(mqtt)
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL);
     make(&m, &kap_handler_mqtt, "{topic: 'alerts/{{ .ID }}', qos: 1}");
     *(bool *)member(&m, "enabled") = true;
-    *(struct kap_str *)member(&m, "url") = kap_str(kap_arena_printf(m.a, "tcp://any:one@127.0.0.1:%d/", port));
+    *(struct kap_str *)member(&m, "url") = kap_str(kap_arena_printf(m.a, "tcp://a%%2Fb%%40c:o#ne@127.0.0.1:%d/", port));
     must_send(&m, ev);
     for (int i = 0; i < 300 && got.n == 0; i++)
         serve_subscriber(mq);
     assert_string_equal(got.p, "alerts/x 1 x is CRITICAL\n");
+    assert_true(file_holds(in_dir(a, "mosquitto.log"), "u'a/b@c'"));
     struct kap_event *odd = sample_event("t", "x#1+\n\xc2\x85", KAP_LEVEL_CRITICAL); /* which a topic cannot have */
     kap_buf_reset(&got);
     must_send(&m, odd);
