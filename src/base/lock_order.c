@@ -121,6 +121,7 @@ static const char *const order[] = {
     "base/timer",
     "base/pool",
     "base/authorities",
+    "base/log_output",
 };
 
 static _Thread_local const struct kap_lock_rank *held[KAP_COUNT(order)];

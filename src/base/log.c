@@ -1,28 +1,21 @@
 #include "base/log.h"
 #include "base/clock.h"
 #include "base/duration.h"
-#include "base/files.h"
 #include "base/gotime.h"
 #include "base/json.h"
 #include "base/lock.h"
 #include "base/log_fatal.h"
+#include "base/log_output.h"
 #include "base/mem.h"
 #include "base/number.h"
-#include <errno.h>
-#include <fcntl.h>
 #include <math.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <sys/stat.h>
-#include <sys/uio.h>
-#include <unistd.h>
 
 #define SUBSCRIBERS_MAX 64
 #define JSON_LINE_BYTES 65536
 
 static _Atomic int log_level = KAP_LOG_INFO;
-static _Atomic int log_fd = STDERR_FILENO;
 static kap_mutex subscribers_lock = KAP_MUTEX("base/log:subscribers");
 static struct {
     kap_log_subscriber_fn fn;
@@ -31,38 +24,6 @@ static struct {
 static _Atomic int nsubscribers;
 
 static const char *const level_names[] = { "debug", "info", "warn", "error", "off" };
-static const char journal_priorities[] = { '7', '6', '4', '3' }; /* of syslog */
-
-/* ---- where lines go ---- */
-
-/* Systemd's journal reads the priority of a line from its beginning: "<3>". systemd.exec(5) has $JOURNAL_STREAM. */
-static bool is_journal(int fd)
-{
-    const char *journal = getenv("JOURNAL_STREAM");
-    char own[48];
-    struct stat st;
-    if (!journal || fstat(fd, &st) != 0)
-        return false;
-    snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
-    return strcmp(journal, own) == 0;
-}
-
-/* -1: to be found out */
-static _Atomic int into_journal = -1;
-
-static void write_line(enum kap_log_level level, struct kap_str line)
-{
-    const int fd = atomic_load_explicit(&log_fd, memory_order_relaxed);
-    int journal = atomic_load_explicit(&into_journal, memory_order_relaxed);
-    if (journal < 0)
-        atomic_store(&into_journal, journal = is_journal(fd));
-    const char priority[] = { '<', journal_priorities[level], '>' };
-    const struct iovec parts[] = { { (void *)(uintptr_t)priority, sizeof priority },
-                                   { (void *)(uintptr_t)line.p, line.n } };
-    if ((journal ? writev(fd, parts, 2) : write(fd, line.p, line.n)) < 0) {
-        /* a log that cannot be written must not stop the work */
-    }
-}
 
 bool kap_log_enabled(enum kap_log_level level)
 {
@@ -89,30 +50,6 @@ bool kap_log_level_parse(struct kap_str s, enum kap_log_level *ret)
         }
     }
     return false;
-}
-
-enum kap_status kap_log_open(const char *path, struct kap_error *err)
-{
-    int fd = STDERR_FILENO;
-    if (strcmp(path, "STDOUT") == 0) {
-        fd = STDOUT_FILENO;
-    } else if (strcmp(path, "STDERR") != 0 && path[0] != '\0') {
-        fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
-        if (fd < 0 && errno == ENOENT) {
-            const char *name = strrchr(path, '/');
-            KAP_AUTO_FREE char *folder = kap_strndup(path, name ? (size_t)(name - path) : 0);
-            if (folder[0])
-                KAP_TRY(kap_make_folder(folder, 0755, err));
-            fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
-        }
-        if (fd < 0)
-            return kap_fail(err, KAP_EIO, "cannot open log file %s: %s", path, strerror(errno));
-    }
-    const int old = atomic_exchange(&log_fd, fd);
-    atomic_store(&into_journal, -1);
-    if (old > STDERR_FILENO && old != fd)
-        close(old);
-    return KAP_OK;
 }
 
 /* --- their text --- */
@@ -235,10 +172,9 @@ static void report_subscribers(enum kap_log_level level, int64_t now, const char
     kap_unlock(&subscribers_lock);
 }
 
-void kap_log_write(enum kap_log_level level, const char *service, const char *msg, const struct kap_kv *kvs)
+/* Returns whether the line has reached the output. */
+static bool write_entry(enum kap_log_level level, const char *service, const char *msg, const struct kap_kv *kvs)
 {
-    if (!kap_log_enabled(level))
-        return;
     const int64_t now = kap_clock_wall(&kap_clock_system);
     KAP_AUTO_BUF struct kap_buf line = { .max = 64 * 1024 };
     kap_buf_adds(&line, "ts=");
@@ -252,13 +188,31 @@ void kap_log_write(enum kap_log_level level, const char *service, const char *ms
     report_keeper(level, now, service, msg, kvs);
     report_subscribers(level, now, service, msg, kvs, kap_buf_str(&line));
     if ((int)level < atomic_load_explicit(&log_level, memory_order_relaxed))
-        return;
+        return false;
     if (atomic_load_explicit(&as_json, memory_order_relaxed)) {
         kap_buf_reset(&line);
         line.max = 0;
         write_json_line(&line, level, now, service, msg, kvs);
     }
-    write_line(level, kap_buf_str(&line));
+    return kap_log_output_line(level, kap_buf_str(&line));
+}
+
+static void report_dropped_lines(void)
+{
+    static _Atomic int64_t reported;
+    int64_t before = reported;
+    const int64_t n = kap_log_count_dropped() - before;
+    if (n == 0 || !atomic_compare_exchange_strong(&reported, &before, before + n))
+        return;
+    const struct kap_kv kvs[] = { kap_kv_i("not_logged", n), { 0 } };
+    if (!write_entry(KAP_LOG_ERROR, "logging", "lines were dropped: the log could not be written", kvs))
+        reported -= n;
+}
+
+void kap_log_write(enum kap_log_level level, const char *service, const char *msg, const struct kap_kv *kvs)
+{
+    if (kap_log_enabled(level) && write_entry(level, service, msg, kvs))
+        report_dropped_lines();
 }
 
 /* ---- the last lines ---- */
@@ -300,7 +254,7 @@ void kap_log_fatal(const char *msg, const char *const *fields)
     if (line.is_json)
         line.p[line.n++] = '}';
     line.p[line.n++] = '\n';
-    write_line(KAP_LOG_ERROR, kap_strn(line.p, line.n));
+    kap_log_output_fatal(kap_strn(line.p, line.n));
 }
 
 /* ---- limits ---- */

@@ -27,6 +27,7 @@ sources += files(
     'lock.c',
     'lock_order.c',
     'log.c',
+    'log_output.c',
     'loop.c',
     'map.c',
     'mem.c',

@@ -4,6 +4,7 @@
 #include "api/v1/resource.h"
 #include "api/v1/stats.h"
 #include "base/gzip.h"
+#include "base/log_output.h"
 #include "base/mem.h"
 #include "tasks/task.h"
 
@@ -52,6 +53,7 @@ static void add_server(struct kap_exposition *x, const struct kap_api *api)
     kap_exposition_plain(x, "kapacitor_tasks_executing", (double)counts.executing);
     kap_exposition_plain(x, "kapacitor_subscriptions", (double)kap_api_subscription_count(api));
     kap_exposition_plain(x, "kapacitor_uptime", kap_api_uptime_s(api));
+    kap_exposition_plain(x, "kapacitor_log_lines_dropped_total", (double)kap_log_count_dropped());
 }
 
 #define CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"

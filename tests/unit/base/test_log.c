@@ -3,9 +3,13 @@
 
 #include "base/duration.h"
 #include "base/log.h"
+#include "base/log_fatal.h"
+#include "base/log_output.h"
 #include "base/mem.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -131,6 +135,61 @@ TEST(lines_may_be_json)
                      "\"f\":0.5,\"took\":\"1m30s\"}\n"));
     unlink(path);
     close(fd);
+}
+
+static void read_available(int fd, struct kap_buf *out)
+{
+    char chunk[4096];
+    fcntl(fd, F_SETFL, O_NONBLOCK);
+    for (ssize_t n; (n = read(fd, chunk, sizeof chunk)) > 0;)
+        kap_buf_addn(out, chunk, (size_t)n);
+}
+
+static int count_texts(const struct kap_buf *b, const char *text)
+{
+    int n = 0;
+    for (const char *p = b->p; (p = strstr(p, text)); p++)
+        n++;
+    return n;
+}
+
+/* Two megabytes go to stderr before anything is read. */
+static void check_stalled_reader(const int fds[2], int line_bytes)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    KAP_AUTO_FREE char *value = kap_asprintf("%0*d", line_bytes, 0);
+    const int lines = 2000000 / line_bytes, saved = dup(STDERR_FILENO);
+    const int64_t before = kap_log_count_dropped();
+    dup2(fds[1], STDERR_FILENO);
+    (void)kap_log_open("STDERR", NULL);
+    for (int i = 1; i < lines; i++)
+        kap_log(KAP_LOG_INFO, "test", "line", kap_kv_s("v", value), kap_kv_i("whole", 1));
+    kap_log_fatal("of the watchdog", (const char *const[]){ NULL });
+    read_available(fds[0], &text);
+    kap_log(KAP_LOG_INFO, "test", "again");
+    kap_log(KAP_LOG_INFO, "test", "again");
+    read_available(fds[0], &text);
+    dup2(saved, STDERR_FILENO);
+    close(saved);
+    close(fds[0]);
+    close(fds[1]);
+
+    const int lost = lines - count_texts(&text, " whole=1\n");
+    KAP_AUTO_FREE char *notice = kap_asprintf(" not_logged=%d\n", lost);
+    assert_in_range(lost, 2, lines - 1);
+    assert_int_equal(kap_log_count_dropped() - before, lost);
+    assert_int_equal(count_texts(&text, notice), 1);
+    assert_int_equal(count_texts(&text, "msg=again"), 2);
+    assert_int_equal(count_texts(&text, "ts="), lines_of(&text));
+}
+
+TEST(a_stalled_reader_costs_lines_which_are_counted)
+{
+    for (int i = 0; i < 4; i++) {
+        int fds[2];
+        assert_int_equal(i % 2 ? pipe(fds) : socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
+        check_stalled_reader(fds, i < 2 ? 500 : 10000);
+    }
 }
 
 int main(void)

@@ -1,0 +1,144 @@
+#include "base/log_output.h"
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/files.h"
+#include "base/lock.h"
+#include "base/mem.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+/* All threads together wait for the reader so long in each period. */
+#define WAIT_NS (100 * KAP_MS)
+#define PERIOD_NS KAP_S
+
+enum { IS_KNOWN = 1, IS_FILE = 2, IS_JOURNAL = 4 };
+
+static _Atomic int log_fd = STDERR_FILENO, known_traits;
+static _Atomic int64_t dropped;
+static atomic_bool is_stalled; /* the latest line was dropped, so the next one does not wait */
+static atomic_bool is_cut;     /* the output ends within a line */
+/* Protects the two times, and keeps the room that poll() has found for its caller. Files need no lock. */
+static kap_mutex lock = KAP_MUTEX("base/log_output");
+static int64_t period_end_ns, wait_left_ns;
+
+enum kap_status kap_log_open(const char *path, struct kap_error *err)
+{
+    int fd = STDERR_FILENO;
+    if (strcmp(path, "STDOUT") == 0) {
+        fd = STDOUT_FILENO;
+    } else if (strcmp(path, "STDERR") != 0 && path[0] != '\0') {
+        fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+        if (fd < 0 && errno == ENOENT) {
+            const char *name = strrchr(path, '/');
+            KAP_AUTO_FREE char *folder = kap_strndup(path, name ? (size_t)(name - path) : 0);
+            if (folder[0])
+                KAP_TRY(kap_make_folder(folder, 0755, err));
+            fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+        }
+        if (fd < 0)
+            return kap_fail(err, KAP_EIO, "cannot open log file %s: %s", path, strerror(errno));
+    }
+    const int old = atomic_exchange(&log_fd, fd);
+    atomic_store(&known_traits, 0);
+    if (old > STDERR_FILENO && old != fd)
+        close(old);
+    return KAP_OK;
+}
+
+/* Systemd's journal reads the priority of a line from its beginning: "<3>". systemd.exec(5) has $JOURNAL_STREAM. */
+static bool is_journal(int fd)
+{
+    const char *journal = getenv("JOURNAL_STREAM");
+    char own[48];
+    struct stat st;
+    if (!journal || fstat(fd, &st) != 0)
+        return false;
+    snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
+    return strcmp(journal, own) == 0;
+}
+
+static int find_traits(int fd)
+{
+    struct stat st;
+    int traits = known_traits;
+    if (!traits) {
+        traits = IS_KNOWN | (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? IS_FILE : 0) |
+                 (is_journal(fd) ? IS_JOURNAL : 0);
+        known_traits = traits;
+    }
+    return traits;
+}
+
+/* Then a pipe or a socket takes PIPE_BUF bytes without blocking. O_NONBLOCK would also apply to other processes with this output. */
+static bool wait_for_room(int fd, int64_t *left_ns)
+{
+    struct pollfd p = { .fd = fd, .events = POLLOUT };
+    int ready = poll(&p, 1, 0);
+    while (ready <= 0 && *left_ns >= KAP_MS && !is_stalled) {
+        const int64_t began_ns = kap_clock_mono(&kap_clock_system);
+        ready = poll(&p, 1, (int)(*left_ns / KAP_MS));
+        *left_ns -= kap_clock_mono(&kap_clock_system) - began_ns;
+    }
+    return ready > 0;
+}
+
+/* `left_ns` NULL: `fd` is a file, which takes the line in one piece. */
+static bool write_line(int fd, enum kap_log_level level, struct kap_str line, int64_t *left_ns)
+{
+    static const char priorities[] = { '7', '6', '4', '3' }; /* of syslog */
+    char head[] = { '\n', '<', priorities[level], '>' };
+    const size_t from = is_cut ? 0 : 1, to = find_traits(fd) & IS_JOURNAL ? sizeof head : 1;
+    size_t head_bytes = to - from, done = 0;
+    while (done < line.n && (!left_ns || wait_for_room(fd, left_ns))) {
+        const size_t piece = KAP_MIN(line.n - done, left_ns ? PIPE_BUF - sizeof head : line.n);
+        const struct iovec parts[] = { { head + from, head_bytes }, { (void *)(uintptr_t)(line.p + done), piece } };
+        const ssize_t n = writev(fd, parts, 2);
+        if (n <= (ssize_t)head_bytes)
+            break;
+        done += (size_t)n - head_bytes;
+        head_bytes = 0;
+    }
+    if (done)
+        is_cut = done < line.n;
+    is_stalled = done < line.n;
+    dropped += done < line.n;
+    return done == line.n;
+}
+
+bool kap_log_output_line(enum kap_log_level level, struct kap_str line)
+{
+    const int fd = log_fd;
+    if (find_traits(fd) & IS_FILE)
+        return write_line(fd, level, line, NULL);
+    kap_lock(&lock);
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    if (now_ns >= period_end_ns) {
+        period_end_ns = now_ns + PERIOD_NS;
+        wait_left_ns = WAIT_NS;
+    }
+    const bool is_written = write_line(fd, level, line, &wait_left_ns);
+    kap_unlock(&lock);
+    return is_written;
+}
+
+void kap_log_output_fatal(struct kap_str line)
+{
+    const int fd = log_fd;
+    int64_t left_ns = WAIT_NS;
+    (void)write_line(fd, KAP_LOG_ERROR, line, find_traits(fd) & IS_FILE ? NULL : &left_ns);
+}
+
+int64_t kap_log_count_dropped(void)
+{
+    return dropped;
+}
