@@ -16,7 +16,7 @@ enum { TIMEOUT_MS = 30000, REQUESTS = 64, IDLE_MS = 60000 };
 
 struct source { /* the calendar of one schedule, as the thread knows it */
     struct kap_arena *arena;
-    struct kap_str schedule, address, zone;
+    struct kap_str schedule, address, zone, user_agent;
     uint64_t addressed, defined; /* as in struct plan */
     bool wants_copy;
     int64_t due_ns; /* monotonic clock */
@@ -143,6 +143,7 @@ static void begin_request(struct calendars *c, struct source *s)
         use_failure(c, s, "the HTTP client could not be set up");
         return;
     }
+    kap_input_request_header(&s->request, "User-Agent", kap_str_trim(s->user_agent));
     CURL *h = s->request.easy;
     s->body = (struct kap_buf){ .max = KAP_CALENDAR_BYTES };
     s->why[0] = '\0';
@@ -242,6 +243,7 @@ static struct source *new_source(const struct plan *p)
                           .schedule = kap_arena_str(arena, p->schedule->id),
                           .address = kap_arena_str(arena, p->schedule->calendar),
                           .zone = kap_arena_str(arena, p->schedule->zone),
+                          .user_agent = kap_arena_str(arena, p->schedule->user_agent),
                           .addressed = p->addressed,
                           .defined = p->defined,
                           .wants_copy = true,

@@ -15,9 +15,10 @@ struct kap_str kap_on_call_text(const json_t *v)
 
 static void name_members(json_t *object)
 {
-    static const char *const keys[] = { "id",       "person",    "contacts", "kind",   "options", "schedule", "zone",
-                                        "calendar", "rotations", "people",   "change", "every",   "from",     "hours",
-                                        "steps",    "notify",    "after",    "to",     "by",      "names" };
+    static const char *const keys[] = { "id",   "person",   "contacts",  "kind",   "options", "schedule",
+                                        "zone", "calendar", "rotations", "people", "change",  "every",
+                                        "from", "hours",    "steps",     "notify", "after",   "to",
+                                        "by",   "names",    "user-agent" };
     if (json_is_object(object))
         kap_json_name_members(object, keys, KAP_COUNT(keys));
 }
@@ -87,8 +88,8 @@ enum kap_status kap_on_call_read_after(const json_t *v, int64_t *ret_ns, struct 
 /* People may be called 007. */
 static bool is_text(const char *key)
 {
-    static const char *const texts[] = { "id",     "person", "schedule", "people", "notify", "from",
-                                         "change", "hours",  "after",    "zone",   "kind",   "names" };
+    static const char *const texts[] = { "id",    "person", "schedule", "people", "notify", "from",      "change",
+                                         "hours", "after",  "zone",     "kind",   "names",  "user-agent" };
     bool found = false;
     for (size_t i = 0; i < KAP_COUNT(texts) && !found; i++)
         found = strcasecmp(texts[i], key) == 0;

@@ -170,13 +170,15 @@ static enum kap_status read_repeat(struct kap_schedule *s, const json_t *v, stru
 
 static enum kap_status fill(struct kap_schedule *s, const json_t *json, struct kap_error *err)
 {
-    static const char *const known[] = { "id", "schedule", "zone", "calendar", "rotations", "steps", "repeat", NULL };
+    static const char *const known[] = { "id",        "schedule", "zone",   "calendar", "user-agent",
+                                         "rotations", "steps",    "repeat", NULL };
     const json_t *id = json_object_get(json, "schedule");
     KAP_TRY(kap_on_call_members(json, known, err));
     if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), s->arena, &s->id, err) != KAP_OK)
         return kap_wrap(err, "\"id\"");
     KAP_TRY(kap_on_call_read_text(json, "zone", s->arena, &s->zone, err));
     KAP_TRY(kap_on_call_read_text(json, "calendar", s->arena, &s->calendar, err));
+    KAP_TRY(kap_on_call_read_text(json, "user-agent", s->arena, &s->user_agent, err));
     if (kap_tz_new(s->zone, &s->tz, err) != KAP_OK)
         return kap_wrap(err, "\"zone\"");
     KAP_TRY(read_rotations(s, json_object_get(json, "rotations"), err));

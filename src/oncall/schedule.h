@@ -42,6 +42,7 @@ struct kap_step {
 struct kap_schedule {
     struct kap_arena *arena;
     struct kap_str id, zone, calendar; /* calendar: a URL or a file; "": none */
+    struct kap_str user_agent;         /* of requests for the calendar; "": that of the program */
     struct kap_tz *tz;
     struct kap_rotation *rotations;
     size_t nrotations;

@@ -35,6 +35,7 @@ class Provider(http.server.ThreadingHTTPServer):
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             self.server.paths.append(self.path)
+            self.server.agents.append(self.headers['User-Agent'])
             self.server.answers.wait()
             self.send_response(200 if self.path.endswith('.ics') else 404)
             self.end_headers()
@@ -45,7 +46,7 @@ class Provider(http.server.ThreadingHTTPServer):
 
     def __init__(self):
         super().__init__(('127.0.0.1', 0), self.Handler)
-        self.paths, self.answers, self.url = [], threading.Event(), f'http://127.0.0.1:{self.server_port}'
+        self.paths, self.agents, self.answers, self.url = [], [], threading.Event(), f'http://127.0.0.1:{self.server_port}'
         self.answers.set()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -99,8 +100,9 @@ class Calendars(unittest.TestCase):
         self.a.post('/oncall/schedules', {**bad, 'rotations': [{'people': 'eva'}]})
         wait_for('the failure', lambda: 'answered 404' in str(self.schedule('db')['problems']))
         self.assertEqual((self.schedule('db')['on-call'], self.copies()), (['eva'], []))
-        self.a.post('/oncall/schedules', good)
+        self.a.post('/oncall/schedules', {**good, 'user-agent': 'Mozilla/5.0'})
         wait_for('the copy', self.copies)
+        self.assertEqual([agent.split('/')[0] for agent in self.provider.agents], ['kapacitor', 'kapacitor', 'Mozilla'])
         self.a.request('DELETE', '/kapacitor/v1/oncall/schedules/db')
         wait_for('the copy goes with its schedule', lambda: not self.copies())
 
