@@ -129,6 +129,11 @@ data_dir = "{self.folder}/data"
   name = "default"
 {extra}''')
 
+    def set_influxdb(self, sections):
+        """Replaces the disabled [[influxdb]] of the configuration, and all that follows it."""
+        text = self.config.read_text()
+        self.config.write_text(text[:text.index('[[influxdb]]')] + sections)
+
     def set_task_redundancy(self, count):
         """Writes are forwarded then, and a member refuses them after a join or a stall. write() repeats them, as clients do."""
         settings = f'[cluster]\n  task-redundancy = {count}\n'

@@ -10,17 +10,23 @@ import re
 import ssl
 import struct
 import subprocess
+import tempfile
 import threading
 import time
+import unittest
 import urllib.error
 import urllib.parse
 import urllib.request
 import zlib
 
-from cluster import free_ports, self_signed, wait_for
+from cluster import Failed, Member, free_ports, self_signed, wait_for
 
 INFLUXD = '/usr/bin/influxd'
 WRITE_LINES = 5000  # The time limit of a request must not depend on how much a test writes. InfluxDB's manual recommends this size.
+
+
+class StatementFailed(Failed, OSError):
+    """wait_for() asks again after it: a task creates its database in the background."""
 
 
 class InfluxDB:
@@ -71,6 +77,11 @@ bind-address = "127.0.0.1:{self.rpc}"
         except OSError:
             return False
 
+    def make_section(self, name='default', is_default=True):
+        """The configuration of a member that queries and writes, and does not subscribe."""
+        return (f'[[influxdb]]\n  enabled = true\n  default = {str(is_default).lower()}\n  name = "{name}"\n  urls = ["{self.url}"]\n'
+                '  disable-subscriptions = true\n')
+
     def parameters(self, **more):
         if self.user:
             more['u'], more['p'] = self.user
@@ -82,7 +93,7 @@ bind-address = "127.0.0.1:{self.rpc}"
                                     timeout=10, context=self.context) as answer:
             result = json.load(answer)['results'][0]
         if 'error' in result:
-            raise OSError(result['error'])
+            raise StatementFailed(result['error'])
         return result.get('series', [])
 
     def write(self, lines, db='d', precision='s', rp=''):
@@ -100,6 +111,40 @@ bind-address = "127.0.0.1:{self.rpc}"
         if self.process and self.process.poll() is None:
             self.process.terminate()
             self.process.wait(20)
+
+
+class SharedServers(unittest.TestCase):
+    """Servers that run until the last test of the class has ended. A test that fails prints the logs of the members."""
+    maxDiff = None
+
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix='kapacitor-e2e-')))
+        cls.members = []
+
+    @classmethod
+    def start_influxdb(cls, name='influxdb', databases=('d',), subscriber=False):
+        influx = InfluxDB(cls.folder, name, subscriber)
+        cls.addClassCleanup(influx.stop)
+        influx.start()
+        for database in databases:
+            influx.query(f'CREATE DATABASE {database}')
+        return influx
+
+    @classmethod
+    def start_member(cls, build, sections, name='member'):
+        member = Member(build, cls.folder, name)
+        member.set_influxdb(sections)
+        cls.members.append(member)
+        cls.addClassCleanup(member.stop)
+        return member.start()
+
+    def run(self, result):
+        before = len(result.failures + result.errors)
+        super().run(result)
+        if len(result.failures + result.errors) > before:
+            for member in self.members:
+                print(f'--- {member.hostname}\n{member.tail(30)}', flush=True)
 
 
 NAME = r'(?:\\.|[^\\,= ])+'

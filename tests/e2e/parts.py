@@ -4,7 +4,7 @@
     parts.py list DEBUG_BUILD                           the parts, as JSON
     parts.py run DEBUG_BUILD RELEASE_BUILD NAME         NAME: alerts, alerts.Silences, alerts.Silences.2 or alerts.Silences.test_x
 
-A part is a class of test_FILE.py, or the whole file if it does not use unittest. A class is divided further into parts of at most
+A part is a class of test_FILE.py. A class is divided further into parts of at most
 `tests_per_part` tests: by default 4, or all of them if they share a setUpClass(). A skipped test fails its part.
 """
 import importlib
@@ -19,11 +19,9 @@ import unittest
 from collections.abc import Iterator
 from types import ModuleType
 from typing import NoReturn
-from unittest import mock
 
 HERE = pathlib.Path(__file__).resolve().parent
 TESTS_PER_PART = 4
-TESTS_OF_A_SCRIPT = 8  # counts towards the estimated duration of a file that does not use unittest
 
 
 def divide(case: type[unittest.TestCase]) -> list[list[str]]:
@@ -53,11 +51,9 @@ def list_parts(debug: str) -> None:
     found = []
     for file in sorted(HERE.glob('test_*.py')):
         name = file.stem.removeprefix('test_')
-        sizes = {name: TESTS_OF_A_SCRIPT}
-        if 'unittest.main(' in file.read_text():
-            sys.argv = [str(file), debug, debug]
-            sizes = {f'{name}.{part}': len(tests) for part, tests in parts_of(importlib.import_module(file.stem))}
-        found += [{'name': part, 'tests': tests, 'release': uses_release(file)} for part, tests in sizes.items()]
+        sys.argv, release = [str(file), debug, debug], uses_release(file)
+        found += [{'name': f'{name}.{part}', 'tests': len(tests), 'release': release}
+                  for part, tests in parts_of(importlib.import_module(file.stem))]
     print(json.dumps(found))
 
 
@@ -88,8 +84,8 @@ def run_part(debug: str, release: str, name: str) -> None:
 
     file = str(HERE / f'test_{stem}.py')
     sys.argv = [file, debug, release]
-    with mock.patch('unittest.main', main):
-        runpy.run_path(file, run_name='__main__')
+    unittest.main = main
+    runpy.run_path(file, run_name='__main__')
 
 
 if __name__ == '__main__':

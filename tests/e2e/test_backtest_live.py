@@ -21,14 +21,13 @@ import os
 import pathlib
 import random
 import re
-import shutil
 import sys
-import tempfile
 import time
+import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Failed, Member, wait_for  # noqa: E402
-from influxdb import InfluxDB, InfluxDBMock  # noqa: E402
+from cluster import SOAK, Failed, wait_for  # noqa: E402
+from influxdb import InfluxDBMock, SharedServers  # noqa: E402
 from proposals import proposed_scripts  # noqa: E402
 from telegraf import Host  # noqa: E402
 
@@ -373,33 +372,19 @@ def compare(member, influx, mocks, seed):
           f'live tasks: {counts}', flush=True)
 
 
-def main():
-    given = os.environ.get('KAP_SEED')
-    seeds = [int(given)] if given else random.sample(range(10**6), 10) if SOAK else [1]
-    folder = tempfile.mkdtemp(prefix='kap-backtest-live-')
-    influx, mocks, member = InfluxDB(folder, subscriber=False), [InfluxDBMock(version) for version in InfluxDBMock.RELEASES], None
-    sections = ''.join(f'[[influxdb]]\n  enabled = true\n  name = "{name}"\n  urls = ["{url}"]\n  disable-subscriptions = true\n'
-                       for name, url in zip([REAL, *MOCKS], (server.url for server in [influx, *mocks])))
-    try:
-        influx.start()
-        for seed in seeds:
-            member = Member(sys.argv[1 if SOAK else -1], folder, f'seed{seed}')
-            own = member.config.read_text()
-            member.config.write_text(own[:own.index('[[influxdb]]')] + sections.replace(f'"{REAL}"', f'"{REAL}"\n  default = true') +
-                                     '[backtest]\n  low-priority = false\n[task]\n  fill = true\n')
-            member.start()
-            compare(member, influx, mocks, seed)
-    except Failed as failure:
-        print(f'FAILED: KAP_SEED={seed}: {failure}')
-        return 1
-    finally:
-        if member:
-            member.stop()
-        for server in [influx, *mocks]:
-            server.stop()
-        shutil.rmtree(folder, ignore_errors=True)
-    return 0
+class Live(SharedServers):
+    def test_backtests_and_changed_tasks_give_the_live_notifications(self):
+        given = os.environ.get('KAP_SEED')
+        influx, mocks = self.start_influxdb(databases=()), [InfluxDBMock(version) for version in InfluxDBMock.RELEASES]
+        sections = influx.make_section(REAL)
+        for name, mock in zip(MOCKS, mocks):
+            self.addCleanup(mock.stop)
+            sections += f'[[influxdb]]\n  enabled = true\n  name = "{name}"\n  urls = ["{mock.url}"]\n  disable-subscriptions = true\n'
+        sections += '[backtest]\n  low-priority = false\n[task]\n  fill = true\n'
+        for seed in [int(given)] if given else random.sample(range(10**6), 10) if SOAK else [1]:
+            with self.subTest(KAP_SEED=seed):
+                compare(self.start_member(sys.argv[1 if SOAK else -1], sections, f'seed{seed}'), influx, mocks, seed)
 
 
 if __name__ == '__main__':
-    sys.exit(main())
+    unittest.main(argv=sys.argv[:1])
