@@ -254,9 +254,8 @@ static const struct kap_prop cluster_props[] = {
         "Time between exchanges of the full list of members. 0: 30 s."),
     SET(INT, struct kap_config_cluster, task_redundancy, "task-redundancy", "0",
         "Number of members that run each task. 0: all."),
-    SET(BOOL, struct kap_config_cluster, select_measurements, "select-measurements", "true",
-        "With task-redundancy, this member gets only the measurements that its tasks read. false: it gets all, so "
-        "that it has the recent points of any task that it takes over."),
+    KEY(BOOL, struct kap_config_cluster, select_measurements, "select-measurements",
+        "Accepted, without effect: each member gets all measurements."),
     KEY(STRINGS, struct kap_config_cluster, join, "join",
         "RPC addresses of the servers that form one cluster, such as [\"serverA:9091\", \"serverB:9091\"]. The list "
         "may be "

@@ -132,6 +132,7 @@ static void store_state(void *daemon, struct kap_str task)
 
 static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
 {
+    const struct kap_config_cluster *cluster = kap_config_section(d->config, "cluster");
     const struct kap_order_options order = { .self = d->identity.server_id,
                                              .loop = d->loop,
                                              .cluster = d->cluster,
@@ -141,6 +142,7 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
                                              .data_dir = d->data_dir,
                                              .log = d->input_log,
                                              .stores_responses = d->services.api.alerts_are_stored,
+                                             .task_redundancy = cluster->task_redundancy,
                                              .definitions = d->definitions,
                                              .clock = &kap_clock_system };
     kap_daemon_begin(d, KAP_PART_ORDER);

@@ -1,6 +1,5 @@
 #include "server/input_log.h"
 
-#include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -78,8 +77,6 @@ static void show_schema(void *ctx, struct kap_request *rq)
                                             .most_series = SCHEMA_SERIES,
                                             .most_values = measurement.n ? SCHEMA_VALUES_OF_ONE : SCHEMA_VALUES };
     struct kap_json j;
-    if (kap_proxy_for_input(ctx, rq))
-        return;
     kap_reply_json(rq, &j);
     kap_log_schema_write(log->flush ? log->flush(log->ctx) : NULL, &q, &j);
     kap_reply_body(rq, 200, NULL);

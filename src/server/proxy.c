@@ -245,11 +245,6 @@ static bool who_runs(void *ctx, struct kap_str task, kap_uuid ret_member)
     return run_ns != 0 && kap_handover_who_runs(p->handover, task, run_ns, ret_member);
 }
 
-static bool who_gets_all(void *ctx, kap_uuid ret_member)
-{
-    return kap_handover_who_gets_all(((struct kap_proxy *)ctx)->handover, ret_member);
-}
-
 static size_t list_elsewhere(void *ctx, struct kap_arena *arena, struct kap_str **ret)
 {
     struct kap_proxy *p = ctx;
@@ -262,7 +257,6 @@ void kap_proxy_api(struct kap_proxy *p, struct kap_api_peers *ret)
     *ret = (struct kap_api_peers){ .ctx = p,
                                    .runs = who_runs,
                                    .elsewhere = list_elsewhere,
-                                   .gets_all = who_gets_all,
                                    .others = list_others,
                                    .call = call_member,
                                    .ask = ask_member,

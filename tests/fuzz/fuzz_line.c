@@ -91,50 +91,6 @@ static void pack_and_read(struct kap_line_parser *lp, struct kap_series_cache *c
     kap_line_batch_done(&again);
 }
 
-/* The points of that measurement are the same in both batches. */
-static void same_measurement(const struct kap_line_batch *a, const struct kap_line_batch *b, const struct kap_sym *name)
-{
-    for (size_t i = 0, k = 0;; i++, k++) {
-        struct kap_line_room rooms[2];
-        struct kap_point p, q;
-        while (i < a->n && a->points[i].series->family->name != name)
-            i++;
-        while (k < b->n && b->points[k].series->family->name != name)
-            k++;
-        check((i == a->n) == (k == b->n));
-        if (i == a->n)
-            return;
-        kap_line_batch_point(a, i, &rooms[0], &p);
-        kap_line_batch_point(b, k, &rooms[1], &q);
-        same_point(&p, &q);
-    }
-}
-
-/* A member that selects a measurement gets all its points, of lines and of packed points. Any bytes can be copied. */
-static void select_and_read(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
-                            const struct kap_line_batch *b, struct kap_str lines)
-{
-    const struct kap_line_options opts = { .unit_ns = 1, .now_ns = 1 };
-    const struct kap_sym *name = b->n ? b->points[b->n / 2].series->family->name : kap_sym_c("m");
-    KAP_AUTO_BUF struct kap_buf selection = { 0 };
-    KAP_AUTO_BUF struct kap_buf packed = { 0 };
-    KAP_AUTO_BUF struct kap_buf copy = { 0 };
-    struct kap_line_batch selected = { 0 };
-    kap_selection_add(&selection, kap_sym_str(source->db), kap_sym_str(name));
-    kap_selection_finish(&selection);
-    const struct kap_selector selector = kap_selector_of(kap_buf_str(&selection), kap_sym_str(source->db));
-    (void)kap_selector_copy_lines(&selector, lines, &copy);
-    (void)kap_line_parse(lp, cache, source, kap_buf_str(&copy), &opts, &selected, NULL);
-    same_measurement(b, &selected, name);
-    kap_buf_reset(&copy);
-    kap_packed_write(b, &packed);
-    (void)kap_packed_copy(&(struct kap_packed_copy){ 0 }, &selector, kap_buf_str(&packed), &copy);
-    check(kap_packed_parse(lp, cache, source, kap_buf_str(&copy), &opts, &selected, NULL) == KAP_OK);
-    same_measurement(b, &selected, name);
-    (void)kap_packed_copy(&(struct kap_packed_copy){ 0 }, &selector, lines, &copy);
-    kap_line_batch_done(&selected);
-}
-
 static enum kap_status parse_pieces(struct kap_line_parser *lp, struct kap_series_cache *cache,
                                     const struct kap_source *source, struct kap_str body,
                                     const struct kap_line_options *opts, struct kap_line_batch *out,
@@ -175,7 +131,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     write_and_read(lp, cache, &source, &batches[CAREFUL]);
     pack_and_read(lp, cache, &source, &batches[CAREFUL], body);
     pack_and_read(lp, cache, &source, &batches[1], body);
-    select_and_read(lp, cache, &source, &batches[CAREFUL], body);
     for (int i = 0; i < TIMES; i++)
         kap_line_batch_done(&batches[i]);
     kap_line_parser_free(lp);

@@ -34,7 +34,6 @@ struct members_options {
     int64_t endpoint_ns; /* duration of a request; 0: 5 ms */
     int64_t delay_ns;    /* delay-per-member */
     bool real_tasks;     /* replicas run the TICKscript of members_tasks.c, for up to 10 sources */
-    bool selects;        /* from the fourth member on, each reads only the even or only the odd sources */
     bool shares_id;      /* all sources raise events of one ID */
     bool repeats;        /* all events are CRITICAL */
     /* as with a batch task, the events of each member are dated this much later than those of the previous one */
@@ -121,17 +120,16 @@ struct members_input_verdict {
     int twice;    /* counted again by a replica */
     int disorder; /* seen by a replica before an earlier point of its source, or after a later one */
     int differ; /* replicas of the final view that do not run, or have other points or another order than the leader's */
-    int backwards;          /* entries whose position is not after all that their member has had */
-    int clock_back;         /* entries whose clock is before that of the previous one */
-    int64_t jump_ns;        /* the largest change of the cluster's clock between two entries, beyond slewing */
-    int64_t ahead_ns;       /* the most by which the position of an entry with points was later than its time */
-    int taken, dropped;     /* states from other members; queues of entries that were given up */
-    int fetched, unfetched; /* partial entries of other members: a member had the whole, or none had */
-    size_t queued;          /* the most entries that waited for a slow reader */
-    int refused;            /* writes that a running member did not commit */
-    int waited;             /* points that were committed after more than half a second */
-    int64_t slowest_ns;     /* from sending a write to its answer */
-    int64_t longest_ns;     /* from making a point to the answer that it is committed */
+    int backwards;      /* entries whose position is not after all that their member has had */
+    int clock_back;     /* entries whose clock is before that of the previous one */
+    int64_t jump_ns;    /* the largest change of the cluster's clock between two entries, beyond slewing */
+    int64_t ahead_ns;   /* the most by which the position of an entry with points was later than its time */
+    int taken, dropped; /* states from other members; queues of entries that were given up */
+    size_t queued;      /* the most entries that waited for a slow reader */
+    int refused;        /* writes that a running member did not commit */
+    int waited;         /* points that were committed after more than half a second */
+    int64_t slowest_ns; /* from sending a write to its answer */
+    int64_t longest_ns; /* from making a point to the answer that it is committed */
 };
 struct members_input_verdict members_judge_input(struct members *m);
 /* Each point counts once on all members, in whatever order. */

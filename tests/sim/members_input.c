@@ -16,10 +16,9 @@
 #define FILLED_NS (35 * KAP_S)
 #define LEAVE_NS (5 * KAP_S)
 #define LAST_WRITES_NS KAP_S
-enum { SLEW = 20, FULL_MEMBERS = 3 };
+enum { SLEW = 20 };
 
 #define CHECKPOINT_NS (10 * KAP_S)
-#define CALM_NS (500 * KAP_MS)                                 /* after a change of the view; then a member selects */
 enum { FULL_ENTRIES = 16, STUCK_ENTRIES = 16 * FULL_ENTRIES }; /* of a slow reader */
 
 struct point_set {
@@ -51,7 +50,6 @@ struct item {
     unsigned epoch;
     struct write *committed;
     int64_t position_ns;
-    uint64_t selection; /* see struct kap_delivery_entry */
     bool is_brought;
     size_t n;
     int points[];
@@ -86,7 +84,6 @@ struct input {
             int64_t apart_ns;
         } members[MEMBERS_MAX];
         uint64_t views;
-        int64_t selects_at; /* 0: it has done so in this view */
         struct {
             int64_t position_ns, clock_ns, ahead_ns, at;
         } latest; /* entry; `at` is 0 after a step */
@@ -138,30 +135,6 @@ static int64_t wall(const struct node *n)
     return kap_clock_wall(sim_clock(n->m->sim, n->number));
 }
 
-/* ---- members that read only some sources ---- */
-
-static struct kap_str selection_of(const struct node *n)
-{
-    return !n->m->options.selects || n->number < FULL_MEMBERS ? KAP_STR("") : kap_str(n->number % 2 ? "1" : "0");
-}
-
-static bool is_selected(const struct members *m, struct kap_str selection, int point)
-{
-    return selection.n == 0 || m->points[point].source % 2 == selection.p[0] - '0';
-}
-
-static bool select_points(void *node, struct kap_str selection, struct kap_str bytes, struct kap_buf *out)
-{
-    const size_t before = out->n;
-    for (size_t at = 0; at < bytes.n; at += sizeof(int)) {
-        int point;
-        memcpy(&point, bytes.p + at, sizeof point);
-        if (is_selected(((const struct node *)node)->m, selection, point))
-            kap_buf_addn(out, &point, sizeof point);
-    }
-    return out->n - before < bytes.n;
-}
-
 /* ---- the replica ---- */
 
 static void raise_event(struct node *n, int point, int32_t previous)
@@ -178,8 +151,6 @@ static void count(struct node *n, const struct logged *l, enum kap_recovery_phas
     struct members *m = n->m;
     struct replica *r = &n->input->run.replica;
     const struct point *p = &m->points[point];
-    if (!is_selected(m, selection_of(n), point))
-        return;
     const int32_t previous = r->sources[p->source].level;
     const bool is_new = add(&r->counted, point), is_due = p->number == r->sources[p->source].next;
     sim_trace(m->sim, "member %d counts %d/%d%s", n->number, p->source, p->number,
@@ -244,7 +215,7 @@ static struct node *find_donor(struct node *n)
 {
     for (struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++)
         if (n->input->run.members[o->number].is_listed && node_reaches(n, o) && is_in_step(o, n) &&
-            !o->input->run.seeking.since && !selection_of(o).n)
+            !o->input->run.seeking.since)
             return o;
     return NULL;
 }
@@ -443,7 +414,7 @@ static bool begin_merge(struct node *n, int64_t first_ns)
     merge->asks_since = merge->asks_since ? merge->asks_since : now(n);
     for (const struct node *o = n->m->nodes; o < n->m->nodes + n->m->n && !merge->has_theirs; o++)
         if (run->members[o->number].in_view && node_reaches(n, o) && is_in_step(o, n) &&
-            o->input->run.applied_ns >= first_ns && !selection_of(o).n)
+            o->input->run.applied_ns >= first_ns)
             take_input(n, o, first_ns);
     const bool gives_up = run->epoch != merge->epoch || run->is_stopped ||
                           (now(n) - merge->asks_since > NOBODY_NS && kap_delivery_stats(n->core).leads);
@@ -489,36 +460,6 @@ static void continue_merge(struct node *n)
         merge->has_former = false;
         end_merge(n);
     }
-}
-
-/* ---- partial entries, as in src/cluster/input/selection.c ---- */
-
-static bool is_foreign(const struct node *n, const struct item *item)
-{
-    return item && item->selection && item->selection != kap_delivery_selection_hash(selection_of(n));
-}
-
-/* Takes the points of the entry from a member that has all. False: that one is behind. */
-static bool fetch(struct node *n, const struct item *item)
-{
-    bool some_lag = false;
-    for (const struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++) {
-        const struct input *there = o->input;
-        if (!n->input->run.members[o->number].in_view || !node_reaches(n, o) || !is_in_step(o, n) ||
-            selection_of(o).n ||
-            (is_foreign(o, there->run.items) && there->run.items->position_ns == item->position_ns))
-            continue;
-        some_lag = there->run.applied_ns < item->position_ns;
-        if (some_lag)
-            continue;
-        n->m->seen.fetched++;
-        for (const struct logged *l = there->disk.log; l < there->disk.log + there->disk.n; l++)
-            if (l->position_ns == item->position_ns)
-                apply(n, &l->point, 1, l->position_ns, false);
-        return true;
-    }
-    n->m->seen.unfetched += !some_lag;
-    return !some_lag;
 }
 
 /* ---- the queue between the log and the tasks, as the log's callbacks must not call it ---- */
@@ -601,9 +542,7 @@ static void on_entry(void *node, const struct kap_delivery_entry *e)
     if (run->entry_ns && run->nitems >= STUCK_ENTRIES)
         drop_entries(n);
     /* The lowest bit of the digest marks points that a member has added to the log when it joined. */
-    const struct item head = {
-        .kind = ENTRY, .position_ns = e->position_ns, .selection = e->selection, .is_brought = e->digest & 1
-    };
+    const struct item head = { .kind = ENTRY, .position_ns = e->position_ns, .is_brought = e->digest & 1 };
     queue(run, &head, e->bytes);
     if (run->entry_ns)
         n->m->seen.queued = KAP_MAX(n->m->seen.queued, run->nitems);
@@ -636,10 +575,8 @@ static void on_ticked(void *node)
 {
     struct node *n = node;
     const uint64_t views = kap_delivery_stats(n->core).views;
-    if (views != n->input->run.views) {
+    if (views != n->input->run.views)
         note_view(n, is_in_step(n, NULL));
-        n->input->run.selects_at = now(n) + CALM_NS;
-    }
     n->input->run.views = views;
 }
 
@@ -650,8 +587,6 @@ static bool process(struct node *n, const struct item *item)
     switch (item->kind) {
     case ENTRY:
         if ((now(n) < run->busy_until && !run->is_stopped) || (run->merge.is_due && !begin_merge(n, item->position_ns)))
-            return false;
-        if (!run->merge.is_abandoned && !run->is_stopped && is_foreign(n, item) && !fetch(n, item))
             return false;
         if (!run->merge.is_abandoned)
             apply(n, item->points, item->n, item->position_ns, item->is_brought);
@@ -679,10 +614,6 @@ void input_work(struct node *n)
         run->items = item->next;
     kap_delivery_set_full(n->core, run->entry_ns && run->nitems >= FULL_ENTRIES);
     look_for_state(n);
-    if (selection_of(n).n && run->selects_at && now(n) >= run->selects_at && !members_seeks(n->m, n->number)) {
-        run->selects_at = 0;
-        kap_delivery_select(n->core, selection_of(n));
-    }
 }
 
 /* ---- life ---- */
@@ -720,8 +651,7 @@ void input_start(struct node *n)
     run->applied_ns = run->state_ns = disk->last_ns;
     for (size_t i = 0; i < disk->n; i++)
         add(&run->known, disk->log[i].point);
-    kap_delivery_set_reader(
-        n->core, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, NULL, select_points, n });
+    kap_delivery_set_reader(n->core, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, NULL, n });
     kap_delivery_load_input(n->core, disk->n ? disk->log[disk->n - 1].position_ns : 0);
     list_members(n, (disk->last_ns ? disk->last_ns : wall(n)) - UNCOMMITTED_NS);
     seek(n);
@@ -832,14 +762,12 @@ struct members_input_verdict members_judge_input(struct members *m)
     for (size_t i = 0; i < nview; i++) {
         const int member = view[i].p[1] - '0';
         const struct replica *r = &m->nodes[member].input->run.replica;
-        const struct kap_str selection = selection_of(&m->nodes[member]);
-        const struct replica *first = &m->nodes[m->options.selects ? 0 : leader].input->run.replica;
-        if (members_seeks(m, member) || (!selection.n && r->hash != first->hash)) {
+        if (members_seeks(m, member) || r->hash != m->nodes[leader].input->run.replica.hash) {
             v.differ++;
             sim_trace(m->sim, "the replica of member %d %s", member, members_seeks(m, member) ? "waits" : "differs");
         }
         for (int k = 0; k < v.points; k++)
-            if (m->points[k].is_committed && is_selected(m, selection, k) && !has(&r->counted, k) && v.missing++ < 6)
+            if (m->points[k].is_committed && !has(&r->counted, k) && v.missing++ < 6)
                 sim_trace(m->sim, "member %d never counts %d/%d", member, m->points[k].source, m->points[k].number);
     }
     return v;

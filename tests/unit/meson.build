@@ -85,7 +85,6 @@ unit_tests = {
         'line',
         'packed',
         'remote_write',
-        'selection',
     ],
     'client': [
         'flags',
@@ -97,6 +96,7 @@ unit_tests = {
     ],
     'cluster/input': [
         'known',
+        'recall',
     ],
     'cluster/transfer': [
         'presence',

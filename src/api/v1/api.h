@@ -63,8 +63,6 @@ struct kap_api_peers {
     bool (*runs)(void *ctx, struct kap_str task, kap_uuid ret_member);
     /* The IDs of enabled tasks that do not run here and run elsewhere, in byte order. */
     size_t (*elsewhere)(void *ctx, struct kap_arena *arena, struct kap_str **ret);
-    /* Another member whose input log has all measurements. False: this member's has, or there is no such member. */
-    bool (*gets_all)(void *ctx, kap_uuid ret_member);
     /* Those that can be asked; at most `max`. */
     size_t (*others)(void *ctx, kap_uuid *ret, size_t max);
     /* Has a member answer a request. */

@@ -1,6 +1,5 @@
 /* POST /backtests: what a rule would have sent. The rule is a script or a task of this server. */
 #include "api/v1/backtest_process.h"
-#include "api/v1/proxy.h"
 #include "api/v1/recording.h"
 
 #include "base/duration.h"
@@ -266,8 +265,6 @@ static void copy_texts(const struct making *m)
 static void answer(struct making *m)
 {
     if (!add_rule(m) || !add_other(m) || !check_rule(m) || !add_range(m))
-        return;
-    if (kap_proxy_for_input(m->api, m->rq)) /* This follows the checks, as the other member does not know the user. */
         return;
     copy_texts(m);
     add_handlers(m);

@@ -1,6 +1,5 @@
 /* GET /data: what rules can read. Without parameters the measurements that were written to this member; with db and measurement the
  * fields and tags that InfluxDB has of it. */
-#include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 
 #include "base/data/block.h"
@@ -63,8 +62,6 @@ static void show_data(void *ctx, struct kap_request *rq)
     struct kap_json j;
     struct kap_error err;
     enum kap_status st = KAP_OK;
-    if (!(db.n && measurement.n) && kap_proxy_for_input(api, rq))
-        return;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     if (db.n && measurement.n) {

@@ -25,27 +25,18 @@ static void answer_with(struct kap_request *rq, struct kap_api_answer *a)
     kap_buf_done(&a->body);
 }
 
-static bool pass_to(const struct kap_api *api, struct kap_request *rq, const char *member)
+bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struct kap_str task)
 {
+    kap_uuid member;
     struct kap_api_answer a = { 0 };
     struct kap_error err;
+    if (!passes_on(api, rq) || kap_engine_executing(api->engine, task) ||
+        !api->peers->runs(api->peers->ctx, task, member))
+        return false;
     if (api->peers->call(api->peers->ctx, member, rq, &a, &err) != KAP_OK)
         return false; /* what is known here is the next best */
     answer_with(rq, &a);
     return true;
-}
-
-bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struct kap_str task)
-{
-    kap_uuid member;
-    return passes_on(api, rq) && !kap_engine_executing(api->engine, task) &&
-           api->peers->runs(api->peers->ctx, task, member) && pass_to(api, rq, member);
-}
-
-bool kap_proxy_for_input(const struct kap_api *api, struct kap_request *rq)
-{
-    kap_uuid member;
-    return passes_on(api, rq) && api->peers->gets_all(api->peers->ctx, member) && pass_to(api, rq, member);
 }
 
 bool kap_proxy_to_any(const struct kap_api *api, struct kap_request *rq)

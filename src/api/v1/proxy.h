@@ -7,8 +7,6 @@
 
 /* A task that does not run here and runs elsewhere: that member answers, true. */
 bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struct kap_str task);
-/* This member may lack the points of some measurements, and one that has all answers, true. */
-bool kap_proxy_for_input(const struct kap_api *api, struct kap_request *rq);
 /* The first member that has a good answer gives it, true. */
 bool kap_proxy_to_any(const struct kap_api *api, struct kap_request *rq);
 /* All members carry it out as well; what they answer does not matter. */

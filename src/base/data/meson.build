@@ -16,7 +16,6 @@ sources += files(
     'remote_write_2.c',
     'result.c',
     'rows.c',
-    'selection.c',
     'series.c',
     'tags.c',
     'value.c',

@@ -71,7 +71,8 @@ static void written_done(struct written *w)
 
 struct writer {
     struct written series, shapes;
-    size_t next_series; /* the index after that of the previous point */
+    size_t earlier_shapes; /* of other batches in the same body */
+    size_t next_series;    /* the index after that of the previous point */
     const struct kap_line_shape *shape;
     int64_t time_ns;
     size_t shape_bytes; /* the most that the present shape and its values take, without the text of strings */
@@ -103,7 +104,7 @@ static char *put_shape(struct writer *w, char *to, const struct kap_line_shape *
 {
     bool is_new;
     const size_t index = written_index(&w->shapes, shape, &is_new);
-    to = kap_put_u64(to, is_new ? 0 : 1 + index);
+    to = kap_put_u64(to, is_new ? 0 : 1 + w->earlier_shapes + index);
     if (!is_new)
         return to;
     to = kap_put_u64(to, shape->n);
@@ -162,9 +163,9 @@ static size_t put_usual_points(struct writer *w, const struct kap_line_batch *b,
     return n;
 }
 
-void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
+void kap_packed_append(struct kap_packed_body *body, const struct kap_line_batch *b, struct kap_buf *out)
 {
-    struct writer w = { 0 };
+    struct writer w = { .earlier_shapes = body->nshapes, .time_ns = body->time_ns };
     for (size_t i = 0; i < b->n; i++) {
         const struct kap_line_point *p = &b->points[i];
         const unsigned flags = (p->shape != w.shape ? HAS_SHAPE : 0) | (p->time_ns != w.time_ns ? HAS_TIME : 0);
@@ -185,8 +186,14 @@ void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
         out->n = (size_t)(to - out->p);
         i += put_usual_points(&w, b, i + 1, out);
     }
+    *body = (struct kap_packed_body){ w.earlier_shapes + w.shapes.n, w.time_ns };
     written_done(&w.series);
     written_done(&w.shapes);
+}
+
+void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
+{
+    kap_packed_append(&(struct kap_packed_body){ 0 }, b, out);
 }
 
 /* ---- reading ---- */
@@ -414,132 +421,4 @@ enum kap_status kap_packed_parse(struct kap_line_parser *lp, struct kap_series_c
         return st;
     kap_line_batch_clear(out);
     return kap_fail(err, KAP_EINVAL, "packed points are damaged: bad %s", r.in.bad);
-}
-
-/* ---- copying ---- */
-
-struct copied_shape {
-    struct kap_str text;    /* the number of its fields, and their names and types */
-    size_t types_at, types; /* in copier.types */
-    size_t number;          /* 1 + its index in the copy; 0: it is not there yet */
-};
-
-struct copier {
-    struct kap_packed_copy *to;
-    const struct kap_selector *selector;
-    struct kap_reader in;
-    size_t *series; /* 1 + the index in the copy; 0: it is left out */
-    size_t nseries, series_cap, next_series;
-    struct copied_shape *shapes;
-    size_t nshapes, shapes_cap;
-    size_t shape, copied_shape; /* 1 + the index of the latest point's, and of the latest copied point's; 0: none */
-    struct kap_buf types;
-    int64_t time_ns;
-};
-
-static struct kap_str text_since(const struct kap_reader *in, const char *from)
-{
-    return kap_strn(from, (size_t)(in->in.p - from));
-}
-
-/* Returns the number of the series in the copy. Sets *ret_key if the series is new. */
-static size_t pass_series(struct copier *c, uint64_t number, struct kap_str *ret_key)
-{
-    const uint64_t index = number ? index_of_series(number, c->next_series) : c->nseries;
-    if (number == 0) {
-        *ret_key = kap_get_bytes(&c->in, "series");
-        KAP_GROW(c->series, c->series_cap, c->nseries + 1);
-        c->series[c->nseries++] = kap_selector_takes(c->selector, *ret_key) ? c->to->nseries + 1 : 0;
-    }
-    if (index >= c->nseries || (number == 0 && ret_key->n == 0)) {
-        kap_reader_fail(&c->in, "series");
-        return 0;
-    }
-    c->next_series = (size_t)index + 1;
-    return c->series[index];
-}
-
-static void pass_shape(struct copier *c)
-{
-    const uint64_t number = kap_get_u64(&c->in, "shape");
-    c->shape = number <= c->nshapes ? (size_t)number : 0;
-    if (number > 0)
-        return;
-    const char *from = c->in.in.p;
-    const size_t n = kap_get_count(&c->in, "fields"), types_at = c->types.n;
-    for (size_t k = 0; k < n; k++) {
-        (void)kap_get_bytes(&c->in, "field");
-        kap_buf_addc(&c->types, (char)kap_get_byte(&c->in, "type"));
-    }
-    KAP_GROW(c->shapes, c->shapes_cap, c->nshapes + 1);
-    c->shapes[c->nshapes++] = (struct copied_shape){ text_since(&c->in, from), types_at, n };
-    c->shape = c->nshapes;
-}
-
-static struct kap_str pass_values(struct copier *c)
-{
-    const struct copied_shape *shape = &c->shapes[c->shape - 1];
-    const char *from = c->in.in.p;
-    for (size_t k = 0; k < shape->types; k++) {
-        const enum kap_type type = (enum kap_type)c->types.p[shape->types_at + k];
-        if (type == KAP_INT)
-            (void)kap_get_u64(&c->in, "value");
-        else if (type == KAP_STRING)
-            (void)kap_get_bytes(&c->in, "value");
-        else
-            (void)kap_get_raw(&c->in, type == KAP_FLOAT ? sizeof(double) : 1, "value");
-    }
-    return text_since(&c->in, from);
-}
-
-static void copy_point(struct copier *c, size_t series, struct kap_str key, struct kap_str values, struct kap_buf *out)
-{
-    struct kap_packed_copy *copy = c->to;
-    struct copied_shape *shape = &c->shapes[c->shape - 1];
-    const unsigned flags = (c->shape != c->copied_shape ? HAS_SHAPE : 0) | (c->time_ns != copy->time_ns ? HAS_TIME : 0);
-    char *to = kap_buf_reserve(out, (size_t)4 * KAP_U64_BYTES + key.n + shape->text.n + values.n);
-    if (!to)
-        return;
-    to = kap_put_u64(to, (key.n ? 0 : number_of_series(series - 1, copy->next_series)) << SERIES_SHIFT | flags);
-    if (key.n)
-        to = kap_put_str(to, key);
-    if (flags & HAS_SHAPE)
-        to = kap_put_u64(to, shape->number);
-    if (shape->number == 0) {
-        to = kap_put_bytes(to, shape->text.p, shape->text.n);
-        shape->number = ++copy->nshapes;
-    }
-    if (flags & HAS_TIME)
-        to = kap_put_i64(to, (int64_t)((uint64_t)c->time_ns - (uint64_t)copy->time_ns));
-    to = kap_put_bytes(to, values.p, values.n);
-    *to = '\0';
-    out->n = (size_t)(to - out->p);
-    *copy = (struct kap_packed_copy){ KAP_MAX(copy->nseries, series), series, copy->nshapes, c->time_ns };
-    c->copied_shape = c->shape;
-}
-
-size_t kap_packed_copy(struct kap_packed_copy *to, const struct kap_selector *selector, struct kap_str body,
-                       struct kap_buf *out)
-{
-    struct copier c = { .to = to, .selector = selector, .in = { .in = body } };
-    size_t left_out = 0;
-    while (c.in.in.n > 0) {
-        struct kap_str key = { 0 };
-        const uint64_t head = kap_get_u64(&c.in, "point");
-        const size_t series = pass_series(&c, head >> SERIES_SHIFT, &key);
-        if (head & HAS_SHAPE)
-            pass_shape(&c);
-        if (head & HAS_TIME)
-            c.time_ns = (int64_t)((uint64_t)c.time_ns + (uint64_t)kap_get_i64(&c.in, "time"));
-        if (c.shape == 0)
-            break;
-        const struct kap_str values = pass_values(&c);
-        if (series && !c.in.bad)
-            copy_point(&c, series, key, values, out);
-        left_out += !series;
-    }
-    kap_free(c.series);
-    kap_free(c.shapes);
-    kap_buf_done(&c.types);
-    return left_out;
 }

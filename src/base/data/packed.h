@@ -14,7 +14,6 @@
 #define KAP_BASE_DATA_PACKED_H
 
 #include "base/data/line.h"
-#include "base/data/selection.h"
 
 void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out); /* appends */
 /* As kap_line_parse(). A point with a name beyond the limit costs itself alone; of a damaged body nothing is taken. */
@@ -23,14 +22,12 @@ enum kap_status kap_packed_parse(struct kap_line_parser *lp, struct kap_series_c
                                  const struct kap_line_options *opts, struct kap_line_batch *out,
                                  struct kap_error *err);
 
-struct kap_packed_copy { /* what a body has so far; zeroed at first */
-    size_t nseries, next_series, nshapes;
+struct kap_packed_body { /* what further points of a body refer to; zeroed at first */
+    size_t nshapes;
     int64_t time_ns;
 };
 
-/* Appends the points of a body that the selector takes to another body, without a look at the cache of series. Returns the number
- * of the other points. A damaged body is copied up to the damage. */
-size_t kap_packed_copy(struct kap_packed_copy *to, const struct kap_selector *selector, struct kap_str body,
-                       struct kap_buf *out);
+/* As kap_packed_write(), for a body that is made of several batches. */
+void kap_packed_append(struct kap_packed_body *body, const struct kap_line_batch *b, struct kap_buf *out);
 
 #endif

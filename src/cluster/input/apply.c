@@ -172,8 +172,7 @@ static bool is_set_aside(const struct kap_work *entry)
 static void note_gap(struct kap_order *o, struct kap_str bytes, const struct kap_entry_time *at)
 {
     const bool is_ahead = bytes.n && at->position_ns > at->clock_ns;
-    const bool is_partial = at->position_ns <= o->selection.partial_ns;
-    if (o->opts.log && (!o->has_entries || is_partial || is_ahead))
+    if (o->opts.log && (!o->has_entries || is_ahead))
         kap_input_log_note_gap(o->opts.log, at->position_ns);
     o->has_entries = true;
 }
@@ -187,7 +186,6 @@ void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, con
     struct kap_input *in = run_ns || is_set_aside(&work) ? NULL : parse(o, bytes);
     if (in)
         await_room(o, in);
-    order_use_learned(o);
     kap_lock(&o->known_lock);
     if (in)
         remove_known(o, kap_input_points(in), at->position_ns);
@@ -213,7 +211,7 @@ static void process(struct kap_order *o, struct order_item *item)
         if (o->merge.is_due)
             order_begin_merge(o, &item->at);
         if (!o->merge.is_abandoned)
-            order_apply(o, order_points_of(o, item), item->digest, &item->at);
+            order_apply(o, kap_strn(item->bytes, item->n), item->digest, &item->at);
         break;
     case ITEM_ANSWER: order_answer(o, item->committed, true); break;
     case ITEM_BEGAN:

@@ -209,6 +209,11 @@ int64_t kap_known_since(const struct kap_known *k)
     return k->is.since_ns;
 }
 
+void kap_known_note_gap(struct kap_known *k, int64_t position_ns)
+{
+    k->is.since_ns = KAP_MAX(k->is.since_ns, position_ns);
+}
+
 size_t kap_known_bytes(const struct kap_known *k)
 {
     size_t bytes = k->npieces * sizeof **k->pieces + kap_streams_bytes(&k->streams);

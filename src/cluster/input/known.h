@@ -24,6 +24,7 @@ void kap_known_add(struct kap_known *k, struct kap_line_batch *b, int64_t positi
 void kap_known_remove_from(struct kap_known *k, struct kap_line_batch *b);
 
 int64_t kap_known_since(const struct kap_known *k); /* it has the hashes of all points after this position */
+void kap_known_note_gap(struct kap_known *k, int64_t position_ns); /* it may lack points up to this position */
 size_t kap_known_bytes(const struct kap_known *k);
 
 /* A copy for another member, or for the next process: a change of its layout needs a new format in recall.c. Reading returns NULL if it is damaged. */

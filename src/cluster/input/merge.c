@@ -3,8 +3,7 @@
  *  1. It gets the known points of a member that is in step, and the points of that one's input log since they parted.
  *  2. Its tasks that also run on such a member stop, and will take their state from there.
  *  3. Its other tasks get the points that they have missed. It still leaves out the points that it knows itself.
- *  4. From the position of that member's known points on it uses these, as all members of the view do. It keeps its own
- *     if that member has had only some measurements (selection.c).
+ *  4. From the position of that member's known points on it uses these, as all members of the view do.
  *  5. It proposes the points of its own input log that are not among them. Its own tasks do not get those again.
  *     Its newer writes have waited for that, if it was cut off.
  *  6. When they are committed, it is in step. */
@@ -23,20 +22,11 @@ static bool leads(struct kap_order *o)
     return order_copy_view(o, view) > 0 && strcmp(view[0], o->opts.self) == 0;
 }
 
-/* A member that has had only some measurements is asked if no other one answers. */
-static bool ask_view(struct kap_order *o, int64_t position_ns, struct order_response *ret)
-{
-    struct order_request r = { ASK_MERGE, true, .position_ns = position_ns, .until_ns = INT64_MAX };
-    const enum kap_status st = order_ask_view(o, &r, ret);
-    r.needs_all = false;
-    return st == KAP_OK || (st != KAP_ETIMEOUT && order_ask_view(o, &r, ret) == KAP_OK);
-}
-
 /* False: this member has left the view again, or no member of it is in step. */
 static bool await_answer(struct kap_order *o, int64_t position_ns, struct order_response *ret)
 {
     const int64_t until_ns = kap_clock_mono(o->opts.clock) + NOBODY_NS;
-    while (!ask_view(o, position_ns, ret))
+    while (!order_ask_view(o, position_ns, ret))
         if ((leads(o) && kap_clock_mono(o->opts.clock) > until_ns) || o->epoch != o->merge.epoch ||
             !order_pause(o, AGAIN_NS))
             return false;
@@ -78,13 +68,10 @@ void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first)
     struct order_merge *m = &o->merge;
     m->is_due = false;
     o->joins++;
-    o->joined_ns = first->position_ns;
     kap_known_free(KAP_STEAL(m->theirs));
-    order_response_done(&o->selection.fetched); /* Its positions may be those of another log. */
     m->theirs = o->known && await_answer(o, first->position_ns, &response) ? kap_known_read(response.known) : NULL;
     m->until_ns = response.position_ns;
     m->apart_ns = response.apart_ns;
-    m->are_all = response.knows_all;
     continue_log(o, &response, first);
     if (m->theirs) {
         kap_handover_stop_replicas(o->handover);
@@ -133,12 +120,8 @@ static void use_theirs(struct kap_order *o)
     order_read_log(o, KAP_MAX(apart_ns, kap_known_since(m->theirs)), INT64_MAX, propose_unknown, o);
     order_sent_all_again(o);
     kap_lock(&o->known_lock);
-    m->former[m->nformer++] = m->are_all ? o->known : m->theirs;
-    if (m->are_all) {
-        o->known = m->theirs;
-        order_note_all_known(o);
-    }
-    m->theirs = NULL;
+    m->former[m->nformer++] = o->known;
+    o->known = KAP_STEAL(m->theirs);
     kap_unlock(&o->known_lock);
 }
 

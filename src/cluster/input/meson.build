@@ -8,7 +8,6 @@ sources += files(
     'recall.c',
     'requests.c',
     'responses.c',
-    'selection.c',
     'streams.c',
     'writes.c',
 )

@@ -198,7 +198,6 @@ static void on_entry(void *order, const struct kap_delivery_entry *e)
     struct order_item *item = order_item_new(ITEM_ENTRY, e->bytes);
     item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns, order_is_brought(e->bytes) };
     item->digest = e->digest;
-    item->selection = e->selection;
     order_queue(order, item);
 }
 
@@ -305,10 +304,6 @@ struct kap_handover_feed kap_order_feed(struct kap_order *o)
                                        order_await_looped,
                                        order_propose_change,
                                        set_refuses,
-                                       order_select,
-                                       order_knows_all,
-                                       order_learn,
-                                       order_recover,
                                        order_store_known };
 }
 
@@ -322,8 +317,8 @@ void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w)
     kap_stat(w, KAP_STAT_COUNTER, "not_answered", 0);
     kap_stat(w, KAP_STAT_COUNTER, "fell_behind", (int64_t)o->joins);
     kap_stat(w, KAP_STAT_COUNTER, "refused", (int64_t)o->refused);
-    kap_stat(w, KAP_STAT_COUNTER, "fetched", (int64_t)o->fetched);
-    kap_stat(w, KAP_STAT_GAUGE, "selects", order_selects(o));
+    kap_stat(w, KAP_STAT_COUNTER, "fetched", 0);
+    kap_stat(w, KAP_STAT_GAUGE, "selects", 0);
     kap_stat_end(w);
 }
 
@@ -350,10 +345,9 @@ enum kap_status kap_order_start(struct kap_order *o, struct kap_handover *handov
     const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
     const int64_t last_ns = o->opts.log ? kap_input_log_stats(o->opts.log).last_ns : 0;
     o->handover = handover;
-    kap_delivery_set_reader(o->delivery, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked,
-                                                                        order_store_response, order_select_points, o });
+    kap_delivery_set_reader(
+        o->delivery, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, order_store_response, o });
     kap_delivery_load_input(o->delivery, kap_handover_logged_position(handover));
-    order_recall_selection(o, peers, n, last_ns);
     set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNCOMMITTED_NS);
     o->runs = kap_thread_start(&o->thread, "cluster input", order_apply_all, o) == 0;
     return o->runs ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread of the cluster's input");
@@ -410,7 +404,6 @@ void kap_order_free(struct kap_order *o)
         kap_free(o->items);
     }
     kap_map_free(o->forwarded);
-    order_selection_done(&o->selection);
     sem_destroy(&o->room);
     pthread_cond_destroy(&o->has_room);
     pthread_cond_destroy(&o->has_items);

@@ -23,6 +23,7 @@ struct kap_order_options {
     struct kap_input_log *log; /* NULL: there is none */
     /* With stored responses, tasks make all missing outputs after a crash. This needs stored alerts, or they would be sent again. */
     bool stores_responses;
+    int64_t task_redundancy;
     struct kap_definitions *definitions;
     const struct kap_clock *clock;
 };

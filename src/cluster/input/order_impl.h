@@ -2,8 +2,7 @@
  *   order      members and views, on the loop        writes     from any thread to the replicated log
  *   apply      the thread that reads the entries     merge      what that thread does after this member has joined a view
  *   forwarded  the databases behind a balancer       responses  those of external systems, on the disk
- *   requests   to another member, for its input      selection  only the measurements that this member's tasks read
- *   recall     the known points after a start */
+ *   requests   to another member, for its input      recall     the known points after a start */
 #ifndef KAP_CLUSTER_INPUT_ORDER_IMPL_H
 #define KAP_CLUSTER_INPUT_ORDER_IMPL_H
 
@@ -43,7 +42,7 @@ struct order_item { /* for the thread that reads the entries */
     struct order_item *next;
     enum { ITEM_ENTRY, ITEM_ANSWER, ITEM_BEGAN, ITEM_JOINED, ITEM_MEMBERS, ITEM_ALONE } kind;
     struct kap_entry_time at;
-    uint64_t digest, selection; /* see struct kap_delivery_entry */
+    uint64_t digest; /* see struct kap_delivery_entry */
     unsigned epoch;
     struct order_write *committed;
     size_t n;
@@ -56,41 +55,13 @@ struct order_member {
     int64_t apart_ns;       /* up to this position it has certainly had the same input as this member */
 };
 
-struct order_request { /* for the points after `after_ns`, up to `until_ns` */
-    enum {
-        ASK_MERGE, /* the known points, and the points since both members parted */
-        ASK_KNOWN,
-        ASK_POINTS,
-    } kind;
-    bool needs_all; /* A member that has not had all measurements refuses. */
-    int64_t after_ns;
-    int64_t position_ns; /* which the other member must have reached */
-    int64_t until_ns;
-    struct kap_str selection;
-};
-
 struct order_response {            /* zeroed at first */
     int64_t position_ns, clock_ns; /* of the latest entry that it covers */
     int64_t apart_ns;              /* up to here both members had the same input */
-    bool knows_all;                /* see struct order_selection */
     int64_t complete_after_ns;     /* It has all points after this position. */
     struct kap_str known;
     struct kap_reader entries; /* see order_next_entry() */
     struct kap_buf bytes;
-};
-
-struct order_selection {
-    _Atomic bool knows_all;        /* The known points are those of all measurements. */
-    _Atomic int64_t full_from_ns;  /* Then the input log has all measurements after this position. */
-    _Atomic int64_t partial_ns;    /* the position of the latest entry of which this member has had only a part */
-    _Atomic int64_t fetching_ns;   /* the position of the entry whose points it is fetching; 0: there is none */
-    struct order_response fetched; /* the thread's own */
-    /* Under the lock. */
-    struct kap_buf bytes;              /* for the leader; empty: all measurements */
-    uint64_t hash, readers;            /* of the latest one that was not empty: see kap_handover_feed.select */
-    struct kap_known *_Atomic learned; /* of another member, up to `learned_ns`; NULL: none waits to be used */
-    int64_t learned_ns;
-    unsigned learned_epoch;
 };
 
 enum { ORDER_MERGES = 4 };
@@ -98,7 +69,6 @@ enum { ORDER_MERGES = 4 };
 struct order_merge {
     struct kap_known *theirs; /* the known points of the view, up to the position `until_ns`; NULL: they are in use */
     int64_t until_ns, apart_ns;
-    bool are_all; /* They are those of all measurements. Otherwise this member keeps its own. */
     /* Those that this member has used before, until the view has all of them. A merge may begin before that. */
     struct kap_known *former[ORDER_MERGES];
     size_t nformer;
@@ -123,11 +93,9 @@ struct kap_order {
     _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
     _Atomic int64_t paused_at_ns;   /* the position at which it has last begun to wait for an older release */
     _Atomic int64_t first_ns;       /* see kap_handover_feed.first_position */
-    _Atomic int64_t joined_ns;      /* the position of the first entry after this member has last joined a view */
     _Atomic int64_t merged_ns;      /* see kap_handover_feed.merged_position */
     _Atomic int64_t loaded_from_ns; /* see kap_handover_feed.loaded_responses */
-    _Atomic uint64_t sent, received, repeated, refused, joins, gaps, fetched;
-    struct order_selection selection;
+    _Atomic uint64_t sent, received, repeated, refused, joins, gaps;
 
     struct {             /* of the known points on the disk; see recall.c */
         int64_t gap_ns;  /* the end of the input log's latest gap before it was stored */
@@ -201,7 +169,6 @@ void order_store_known(void *order);
 void order_read_log(struct kap_order *o, int64_t after_ns, int64_t until_ns,
                     bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx);
 void order_store_known_at_stop(struct kap_order *o); /* The calls of order_store_known() have ended. */
-void order_recall_into(struct kap_order *o, struct kap_known *known, int64_t after_ns, int64_t until_ns);
 void order_recall_points(struct kap_order *o, int64_t position_ns);
 
 /* merge.c; on that thread */
@@ -213,26 +180,11 @@ void order_drop_former(struct order_merge *m);
 /* requests.c; any thread but the loop's */
 enum kap_status order_give_input(void *order, struct kap_str to, struct kap_str request, struct kap_buf *out,
                                  struct kap_error *err);
-/* Asks one member after the other. KAP_ETIMEOUT: one of them may answer later. A failure leaves *ret zeroed. */
-enum kap_status order_ask_view(struct kap_order *o, const struct order_request *r, struct order_response *ret);
+/* Asks one member after the other, each of which must have reached that position. A failure leaves *ret zeroed. */
+bool order_ask_view(struct kap_order *o, int64_t position_ns, struct order_response *ret);
 /* False: the response has no further entry up to that position. */
 bool order_next_entry(struct order_response *r, int64_t until_ns, int64_t *ret_position_ns, struct kap_str *ret);
 void order_response_done(struct order_response *r);
-
-/* selection.c; see kap_delivery_reader and kap_handover_feed for those with a `void *order` */
-bool order_select_points(void *order, struct kap_str selection, struct kap_str bytes, struct kap_buf *out);
-bool order_select(void *order, struct kap_str selection, uint64_t readers);
-bool order_knows_all(void *order);
-int64_t order_learn(void *order);
-struct kap_recovery *order_recover(void *order, struct kap_str selection, int64_t span_ns, int64_t until_ns);
-bool order_selects(struct kap_order *o);
-void order_recall_selection(struct kap_order *o, const struct kap_peer *peers, size_t n,
-                            int64_t last_ns); /* at a start */
-void order_selection_done(struct order_selection *s);
-/* On the thread that reads the entries. The bytes are valid until the next entry. */
-struct kap_str order_points_of(struct kap_order *o, const struct order_item *entry);
-void order_use_learned(struct kap_order *o);
-void order_note_all_known(struct kap_order *o); /* under the lock of the known points */
 
 /* responses.c; on the loop */
 void order_store_responses_from(struct kap_order *o, int64_t position_ns); /* 0: no more responses come */

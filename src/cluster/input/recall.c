@@ -26,11 +26,6 @@ static bool recall(void *known, int64_t position_ns, struct kap_line_batch *b)
     return true;
 }
 
-void order_recall_into(struct kap_order *o, struct kap_known *known, int64_t after_ns, int64_t until_ns)
-{
-    order_read_log(o, after_ns, until_ns, recall, known);
-}
-
 /* True: the copy and the input log have all known points up to that gap. */
 static bool store_copy(struct kap_order *o, int64_t gap_ns, bool has_stopped)
 {
@@ -57,11 +52,10 @@ static bool store_copy(struct kap_order *o, int64_t gap_ns, bool has_stopped)
     return is_stored;
 }
 
-/* While a gap lasts, the disk may be full or too slow, so the copy waits for the end of the gap or for the stop.
- * A member that selects needs no copy, as its known points lack what its log lacks. */
+/* While a gap lasts, the disk may be full or too slow, so the copy waits for the end of the gap or for the stop. */
 static void store_known(struct kap_order *o, bool has_stopped)
 {
-    if (!o->opts.log || !o->has_members || !order_knows_all(o))
+    if (!o->opts.log || !o->has_members)
         return;
     const int64_t gap_ns = kap_input_log_stats(o->opts.log).complete_after_ns;
     const bool waits = gap_ns == INT64_MAX || !order_is_in_step(o) || kap_clock_mono(o->opts.clock) < o->copy.next_ns;
@@ -96,6 +90,18 @@ static struct kap_known *load_copy(struct kap_order *o, int64_t after_ns, int64_
     return kap_known_read(kap_buf_str(&copy));
 }
 
+/* With task-redundancy, an older release may have logged only some measurements. It has noted that as a gap, and stored no copy.
+ * The states of tasks have the other points too, so other members must not bring these. */
+static bool may_have_selected(struct kap_order *o, const struct kap_input_log_stats *log, int64_t copy_ns)
+{
+    const int64_t redundancy = o->opts.task_redundancy;
+    kap_lock(&o->lock);
+    const int64_t members = (int64_t)o->nmembers + 1;
+    kap_unlock(&o->lock);
+    return members > 3 && redundancy > 0 && redundancy < members && log->was_complete_after_ns > copy_ns &&
+           log->was_complete_after_ns != INT64_MAX;
+}
+
 void order_recall_points(struct kap_order *o, int64_t position_ns)
 {
     const struct kap_input_log_stats log = o->opts.log ? kap_input_log_stats(o->opts.log)
@@ -107,7 +113,9 @@ void order_recall_points(struct kap_order *o, int64_t position_ns)
         since_ns = log.first_ns ? KAP_MAX(last_ns - KAP_KNOWN_NS, log.first_ns - 1) : position_ns;
         known = kap_known_new(KAP_KNOWN_POINTS, since_ns);
     }
-    order_recall_into(o, known, since_ns, position_ns);
+    order_read_log(o, since_ns, position_ns, recall, known);
+    if (may_have_selected(o, &log, since_ns))
+        kap_known_note_gap(known, log.was_complete_after_ns);
     kap_lock(&o->known_lock);
     kap_known_free(o->known);
     o->known = known;

@@ -207,7 +207,6 @@ enum kap_status kap_cluster_open_gossip(struct kap_cluster *c, struct kap_error 
     kap_swim_config_init(&config.swim);
     KAP_TRY(read_keys(c, &config.swim.seal, err));
     c->task_redundancy = (size_t)KAP_MAX(cluster->task_redundancy, 0);
-    c->placement.may_select = cluster->select_measurements;
     config.swim.name = c->opts.identity->server_id;
     config.swim.tags = tags;
     config.swim.n_tags = kap_cluster_gossip_tags(c, tags);

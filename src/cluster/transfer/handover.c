@@ -462,11 +462,8 @@ static void *drive(void *arg)
         if (h->seekers)
             handover_seek(h);
         see_to_clients(h, alone);
-        const bool stays = !leaves(h);
-        if (stays && !alone)
+        if (!leaves(h) && !alone)
             (void)release(h, true, false);
-        if (stays)
-            handover_see_to_selection(h);
         renew_copies(h);
         if (!h->seekers) /* Tasks must not wait for the disk. */
             h->opts.feed.store_known(h->opts.feed.ctx);
@@ -487,7 +484,6 @@ void kap_handover_members_changed(struct kap_handover *h)
 {
     kap_lock(&h->lock);
     h->changed_ns = handover_now(h);
-    h->member_changes++;
     h->wake = true;
     pthread_cond_broadcast(&h->woken);
     kap_unlock(&h->lock);
@@ -586,7 +582,6 @@ void kap_handover_free(struct kap_handover *h)
         return;
     kap_handover_stop(h);
     kap_holdings_done(&h->held);
-    kap_buf_done(&h->selection.latest);
     kap_mutex_destroy(&h->lock);
     pthread_cond_destroy(&h->woken);
     kap_free(h);

@@ -19,7 +19,6 @@ struct kap_tasks;
 struct kap_engine;
 struct kap_handover;
 struct kap_input_log;
-struct kap_recovery;
 struct kap_saved_task;
 
 /* The input of the cluster (cluster/input/order.h). Any thread. */
@@ -40,14 +39,6 @@ struct kap_handover_feed {
     bool (*await_looped)(void *ctx);
     void (*propose_change)(void *ctx, int64_t run_ns); /* an entry for kap_handover_change_is_due() */
     void (*refuse)(void *ctx, bool refuses);           /* clients that can use another member */
-    /* Asks the leader only for these measurements (base/data/selection.h), while kap_engine_readers() has this value.
-     * False: it gets all, as it has asked for all or is the leader. */
-    bool (*select)(void *ctx, struct kap_str selection, uint64_t readers);
-    bool (*knows_all)(void *ctx); /* This member recognises repeated points of all measurements. */
-    /* Fetches the known points for that, if it lacks them. Returns the position after which they apply; 0: none were fetched. */
-    int64_t (*learn)(void *ctx);
-    /* As kap_input_log_read_before(), from a member that has all measurements. NULL: this member's own log is the best there is. */
-    struct kap_recovery *(*recover)(void *ctx, struct kap_str selection, int64_t span_ns, int64_t until_ns);
     void (*store_known)(void *ctx); /* the known points, if the input log lacks some; waits for the disk */
 };
 
@@ -112,8 +103,6 @@ void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member);
 
 /* Another member on which a task runs. Any thread but the loop's. */
 bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, kap_uuid ret_member);
-/* Another member whose input log has all measurements. False: this member's has, or there is no such member. Any thread. */
-bool kap_handover_who_gets_all(struct kap_handover *h, kap_uuid ret_member);
 /* See kap_tasks_options.in_step and .changes. kap_handover_changed() lets the input continue. */
 bool kap_handover_is_in_step(struct kap_handover *h);
 void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns);

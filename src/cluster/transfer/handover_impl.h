@@ -37,7 +37,6 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     struct kap_holding *held;      /* NULL: the task cannot start anyway */
     struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no input log */
     struct kap_recovery *moved;    /* see recover_moved(); NULL: there is none */
-    bool is_fetched;               /* `moved` is from the input log of another member. */
     bool has_recovery;             /* the input log was read for one of these two */
     uint32_t since;                /* the mark at which it began to seek */
     kap_uuid donor;                /* "": none yet */
@@ -72,13 +71,6 @@ struct kap_handover_stats {
     uint64_t taken, given, from_checkpoint, copies_sent, copies_kept, failed;
 };
 
-struct handover_selection { /* the thread's own */
-    uint64_t circumstances; /* a hash of members and tasks; 0: this member needs all measurements */
-    int64_t since_ns;       /* when they changed */
-    bool is_made;           /* for these circumstances */
-    struct kap_buf latest;  /* that it has asked for; empty: it has never selected */
-};
-
 /* A member remembers so many entries for changes. They may arrive while it is still busy with an earlier change. */
 enum { HANDOVER_CHANGES = 64 };
 
@@ -92,7 +84,6 @@ struct kap_handover {
     int64_t penalty_ns;     /* see kap_handover_logged_position() */
     /* The position up to which the previous process has had input. 0: it had none, or the tasks of this start have begun. */
     _Atomic int64_t state_ns;
-    struct handover_selection selection;
     pthread_t thread;
     bool running;
     kap_mutex lock; /* of all that follows */
@@ -101,7 +92,6 @@ struct kap_handover {
     bool wake, stopping, leaving;
     int64_t leaving_until_ns;
     int64_t changed_ns;                      /* when the members changed; 0: checkpoints were sent since */
-    uint64_t member_changes;                 /* how often they have changed */
     int64_t refuses_until_ns;                /* clients, as it is being removed; 0: it does not */
     int64_t changed_to_ns[HANDOVER_CHANGES]; /* the runs of the latest entries for changes, as a ring */
     size_t nchanges;
@@ -171,11 +161,6 @@ bool handover_pass(struct kap_handover *h, int64_t ns);
 /* After a start, and after input was missed: handover_missed.c. */
 void handover_recall(struct kap_handover *h);
 void handover_see_to_missed(struct kap_handover *h);
-
-/* handover_selection.c */
-void handover_see_to_selection(struct kap_handover *h);
-/* The past points of the tasks that are held since that position. NULL: this member's own input log is the best there is. */
-struct kap_recovery *handover_recover_unselected(struct kap_handover *h, int64_t held_ns);
 
 void handover_give_serve(struct kap_handover *h);
 /* Drops transfers that were not continued; all of them when `all`. */

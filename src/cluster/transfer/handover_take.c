@@ -221,16 +221,14 @@ static void recover_moved(struct kap_handover *h, struct seeker *s)
     const struct kap_handover_options *o = &h->opts;
     if (s->has_recovery || !s->held || s->is_new_run)
         return;
-    struct kap_recovery *recovery = handover_recover_unselected(h, s->held_ns);
-    const bool is_fetched = recovery != NULL;
-    if (!recovery && o->log)
+    struct kap_recovery *recovery = NULL;
+    if (o->log)
         recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns,
                                              earliest_checkpoint(h, s->held_ns), s->held_ns);
     for (struct seeker *other = h->seekers; other; other = other->next) {
         if (!shares_recovery(other, s->held_ns))
             continue;
         other->has_recovery = true;
-        other->is_fetched = is_fetched;
         other->moved = kap_recovery_ref(recovery);
     }
     kap_recovery_unref(recovery);
@@ -250,7 +248,7 @@ static void begin_alone(struct kap_handover *h, struct seeker *s)
         /* The copy of a checkpoint is ahead of the held input if this member lags behind its view. */
         from.held.after_ns = KAP_MAX(s->held_ns, kap_tasks_saved_position(h->tasks, kap_str(s->id)));
     }
-    if (from.held.recovery && !s->is_fetched)
+    if (from.held.recovery)
         from.held.complete_after_ns = kap_input_log_stats(h->opts.log).complete_after_ns;
     begin(h, s, &from);
     kap_lock(&h->lock);
@@ -277,9 +275,7 @@ static enum kap_status take_state(struct kap_handover *h, struct seeker *s, stru
     task.graph = s->copy.fingerprint;
     ask.task = &task;
     ask.wants_read = true;
-    /* Later entries are held here. This member must leave out the same repeated points of them as the other replica does. */
-    const int64_t known_ns = h->opts.feed.learn(h->opts.feed.ctx);
-    ask.position_ns = KAP_MAX(h->opts.feed.position(h->opts.feed.ctx), known_ns);
+    ask.position_ns = h->opts.feed.position(h->opts.feed.ctx); /* Later entries are held here. */
     s->state = (struct kap_buf){ .max = HANDOVER_STATE_BYTES };
     KAP_TRY(handover_take_pieces(h, s->donor, KAP__RPC__PEER_CALL__KIND__TAKE, &ask, &s->state, err));
     /* The task compares its first events with those of the log, so this member must have all that the state contains. */

@@ -4,6 +4,5 @@ sources += files(
     'handover_copies.c',
     'handover_give.c',
     'handover_missed.c',
-    'handover_selection.c',
     'handover_take.c',
 )

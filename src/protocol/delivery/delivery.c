@@ -68,7 +68,7 @@ void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, st
     case PART_EXECUTED: commands_on_executed(d, &r); break;
     case PART_WRITE: input_on_write(d, from, &r); break;
     case PART_WRITE_KNOWN: input_on_known(d, from, &r); break;
-    case PART_SELECT: selection_on_part(d, from, &r); break;
+    case PART_SELECT: break;
     case PART_CALL:
     case PART_RESPONSE:
     case PART_CALL_MADE:
@@ -475,7 +475,6 @@ void kap_delivery_free(struct kap_delivery *d)
     commands_done(d);
     calls_done(d);
     input_done(d);
-    selection_done(d);
     kap_free((void *)d->named.v);
     kap_buf_done(&d->named.note);
     free_all(d->handlers);

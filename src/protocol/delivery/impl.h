@@ -10,7 +10,6 @@
  *   join       how a member joins a view
  *   sync       sends a joining member the changes that it lacks
  *   input      the writes of all members, as entries of the log
- *   selection  the parts of these writes that a follower asks for
  *   calls      calls of replicas to external systems, and their responses, as entries of the log
  *   responses  the table of recent calls
  *   link       numbered messages between two processes
@@ -63,7 +62,6 @@ enum { PACKET_BYTES = 64 << 10 };
 struct packet {
     struct packet *next;
     uint64_t number;
-    uint64_t held_for; /* see link_hold() */
     size_t n;
     char bytes[];
 };
@@ -76,7 +74,6 @@ struct link {
     size_t in_flight, waits;       /* bytes: sent and not acknowledged; all that are not acknowledged */
     uint64_t stream, number;       /* of this process; a new stream drops the packets of the old one */
     uint64_t in_stream, in_number; /* of the other process: the last packet that was read */
-    uint64_t held_for;             /* of the next packet */
     int64_t resent_at, sent_at;
     int64_t packet_sent_at; /* the latest message that had a packet */
     bool has_gap;           /* a packet from the other process is missing */
@@ -155,11 +152,6 @@ struct peer_input {
     int64_t found_at;                    /* the last time that it was in our view, or in none */
 };
 
-struct peer_selection { /* on the leader: see kap_delivery_select() */
-    struct kap_buf bytes;
-    uint64_t hash; /* 0: it gets whole writes */
-};
-
 struct peer { /* another member */
     /* as the membership reports it */
     char id[KAP_DELIVERY_ID];
@@ -175,7 +167,6 @@ struct peer { /* another member */
     struct peer_join join;
     struct sync sync;
     struct peer_input input;
-    struct peer_selection selection;
 };
 
 struct view_member { /* of the view */
@@ -413,11 +404,6 @@ struct input {
     struct kap_delivery_write *last_brought; /* meanwhile; NULL: none waits for its answer */
 };
 
-struct selection {
-    struct kap_buf entry; /* the one that the leader is making for a follower */
-    bool has_partial;     /* this member has got such an entry since the leader last changed */
-};
-
 struct proposals {
     struct proposal *first, *last;
     struct proposal *unsent; /* the first one that was not offered; NULL: none */
@@ -498,7 +484,6 @@ struct kap_delivery {
     struct lead lead;
     struct join join;
     struct input input;
-    struct selection selection;
     struct proposals proposals;
     struct pending_events pending;
     struct sources sources;
@@ -551,7 +536,7 @@ enum part {
     PART_READ,        /* asks the member that has made a call for a part of its data */
     PART_DATA,        /* the answer */
     PART_HAND_OVER,   /* the entry with which a leader has left, from a follower to the next leader */
-    PART_SELECT,      /* to the leader: see kap_delivery_select() */
+    PART_SELECT,      /* an older member asks for only some measurements; it gets all */
 };
 
 enum log_kind {
@@ -564,7 +549,7 @@ enum log_kind {
     LOG_INPUT,
     LOG_CALL,
     LOG_RESPONSE,
-    LOG_PARTIAL_INPUT, /* the hash of a selection, then as LOG_INPUT */
+    LOG_RETIRED, /* a part of a write, which only older members exchange */
 };
 
 /* delivery.c */
@@ -596,9 +581,6 @@ void delivery_check(const struct kap_delivery *d);
 struct peer *peer_named(struct kap_delivery *d, struct kap_str id);     /* NULL: there is none */
 struct peer *peer_of_process(struct kap_delivery *d, uint64_t process); /* NULL: there is none */
 void link_part(struct peer *p, enum part part, struct kap_str bytes);
-/* The parts from now on are not sent until that log entry has its copies (selection_is_copied()), or until link_release(). */
-void link_hold(struct link *l, uint64_t index);
-void link_release(struct link *l);
 void link_reset(struct link *l); /* drops all packets */
 void link_free(struct link *l);
 void link_greet(struct peer *p); /* a message is sent at the next tick */
@@ -811,30 +793,17 @@ void input_done(struct kap_delivery *d);
 void input_tick(struct kap_delivery *d);
 int64_t input_deadline(const struct kap_delivery *d);
 bool input_has_network(const struct kap_delivery *d); /* Members are missed, but clients have reached this one since. */
-bool input_awaits(const struct kap_delivery *d, const struct peer *p); /* that follower neither hangs nor lags */
-void input_note_apart(struct kap_delivery *d);                         /* its log has entries that the leader's lacks */
-bool input_brings(const struct kap_delivery *d); /* points from another view, which the log lacks yet */
+void input_note_apart(struct kap_delivery *d);        /* its log has entries that the leader's lacks */
+bool input_brings(const struct kap_delivery *d);      /* points from another view, which the log lacks yet */
 void input_step(struct kap_delivery *d, enum kap_delivery_step step);
 void input_begin_leading(struct kap_delivery *d);
 void input_admit(struct kap_delivery *d,
                  int64_t position_ns); /* after a member with input up to there was added to the view */
 void input_forget(struct peer *p);     /* its writes that are not in the log */
 void input_note_status(struct kap_delivery *d, struct peer *p, uint64_t committed); /* after the header of a message */
-void input_on_entry(struct kap_delivery *d, struct reader *r, uint64_t selection);
-struct kap_str input_write_of(struct reader entry);
-void input_forget_log(
-    struct kap_delivery *d); /* No write counts as logged, so all without an answer are proposed again. */
+void input_on_entry(struct kap_delivery *d, struct reader *r);
 void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r);
 void input_on_known(struct kap_delivery *d, const struct peer *from, struct reader *r);
-
-/* selection.c */
-void selection_done(struct kap_delivery *d);
-void selection_begin_view(struct kap_delivery *d, bool has_new_leader);
-void selection_forget(struct peer *p);
-void selection_on_part(struct kap_delivery *d, struct peer *from, struct reader *r);
-void selection_on_entry(struct kap_delivery *d, struct reader *r);
-void selection_send(struct kap_delivery *d, struct peer *to, struct kap_str entry); /* the latest one of the log */
-bool selection_is_copied(const struct kap_delivery *d, uint64_t index); /* to the followers that get whole entries */
 
 /* join.c */
 /* False: we are still joining, and this view does not contain us. */

@@ -60,10 +60,9 @@ static void remember(struct kap_delivery *d, uint64_t digest)
 
 /* ---- entries ---- */
 
-static void read_entry(struct kap_delivery *d, uint64_t digest, uint64_t selection, struct kap_str bytes)
+static void read_entry(struct kap_delivery *d, uint64_t digest, struct kap_str bytes)
 {
-    const struct kap_delivery_entry e = { bytes,    d->input.position_ns, d->input.clock_ns, d->input.ahead_ns, digest,
-                                          selection };
+    const struct kap_delivery_entry e = { bytes, d->input.position_ns, d->input.clock_ns, d->input.ahead_ns, digest };
     if (d->view.role == OUTSIDE || !d->input.reader.entry)
         return;
     remember(d, digest);
@@ -85,34 +84,17 @@ static void follow_clock(struct kap_delivery *d, int64_t leader_ns)
     d->input.slewed_at = d->now;
 }
 
-struct entry_head {
-    uint64_t digest, fed;
-    int64_t position_ns, clock_ns, now_ns;
-};
-
-static struct entry_head get_head(struct reader *r)
+void input_on_entry(struct kap_delivery *d, struct reader *r)
 {
     const uint64_t digest = get_word(r), fed = get_number(r);
     const int64_t position_ns = (int64_t)get_word(r), clock_ns = (int64_t)get_word(r), now_ns = (int64_t)get_word(r);
-    return (struct entry_head){ digest, fed, position_ns, clock_ns, now_ns };
-}
-
-struct kap_str input_write_of(struct reader entry)
-{
-    (void)get_head(&entry);
-    return entry.in;
-}
-
-void input_on_entry(struct kap_delivery *d, struct reader *r, uint64_t selection)
-{
-    const struct entry_head head = get_head(r);
     if (r->bad)
         return;
-    d->input.position_ns = head.position_ns;
-    d->input.clock_ns = head.clock_ns;
-    follow_clock(d, head.now_ns);
-    d->input.fed = head.fed;
-    read_entry(d, head.digest, selection, r->in);
+    d->input.position_ns = position_ns;
+    d->input.clock_ns = clock_ns;
+    follow_clock(d, now_ns);
+    d->input.fed = fed;
+    read_entry(d, digest, r->in);
 }
 
 /* The clock of a new leader may differ from that of the former one. A jump would shorten an interval of `deadman`. */
@@ -161,7 +143,7 @@ static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, 
         kap_buf_add(entry, bytes);
         log_end_entry(d);
     }
-    read_entry(d, digest, 0, bytes);
+    read_entry(d, digest, bytes);
 }
 
 /* ---- whether the leader adds entries ---- */
@@ -284,7 +266,6 @@ void input_forget(struct peer *p)
 {
     while (p->input.first)
         drop_received(p);
-    selection_forget(p);
 }
 
 void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r)
@@ -366,11 +347,6 @@ static void append_all(struct kap_delivery *d)
     }
 }
 
-bool input_awaits(const struct kap_delivery *d, const struct peer *p)
-{
-    return d->now - p->contact.heard_at <= KAP_WRITE_WAIT_NS && !view_lags(d, p);
-}
-
 /* A write does not wait for a member that hangs, as long as half of the members have it. Those outside the view count if
  * they run: with the silent ones they may form a larger view, in which the write would come after its client's next ones. */
 static void commit(struct kap_delivery *d)
@@ -384,7 +360,7 @@ static void commit(struct kap_delivery *d)
             continue;
         }
         const uint64_t has = last_entry_of(d, p);
-        if (has < d->log.last && !input_awaits(d, p)) {
+        if (has < d->log.last && (d->now - p->contact.heard_at > KAP_WRITE_WAIT_NS || view_lags(d, p))) {
             others++;
             others_have = KAP_MAX(others_have, has);
         } else {
@@ -583,19 +559,14 @@ void input_note_status(struct kap_delivery *d, struct peer *p, uint64_t committe
     d->input.has_news |= p->input.first || is_commit_awaited(d);
 }
 
-void input_forget_log(struct kap_delivery *d)
-{
-    for (struct kap_delivery_write *w = d->input.first; w; w = w->next)
-        w->index = 0;
-    d->input.unlogged = d->input.unsent = d->input.first;
-    forget_digests(d);
-}
-
 void input_step(struct kap_delivery *d, enum kap_delivery_step step)
 {
     if (step == KAP_DELIVERY_LEFT) { /* The next log has other indexes, and may lack these writes. */
-        input_forget_log(d);
+        for (struct kap_delivery_write *w = d->input.first; w; w = w->next)
+            w->index = 0;
+        d->input.unlogged = d->input.unsent = d->input.first;
         d->input.committed = 0;
+        forget_digests(d);
     }
     d->input.holds_until = step == KAP_DELIVERY_JOINED && d->input.was_apart ? d->now + BRING_NS : 0;
     d->input.is_merging |= step == KAP_DELIVERY_JOINED;

@@ -29,9 +29,7 @@ struct kap_delivery_entry {
     int64_t position_ns; /* increases with each entry, at about the pace of the clock */
     int64_t clock_ns;    /* when the write arrived, by the cluster's clock. It goes back only if a clock is set */
     int64_t ahead_ns;    /* how far the cluster's clock is ahead of this member's monotonic one */
-    uint64_t digest;     /* of the whole write */
-    uint64_t
-        selection; /* the hash of the selection for which `bytes` have only a part of the write; 0: they have all */
+    uint64_t digest;     /* of the write */
 };
 
 enum kap_delivery_step {
@@ -47,8 +45,6 @@ struct kap_delivery_reader {
     void (*answer)(void *ctx, struct kap_delivery_write *w, bool is_committed);
     void (*ticked)(void *ctx);                               /* after each kap_delivery_tick(); may be NULL */
     void (*response)(void *ctx, uint64_t key, int64_t code); /* each one without data (calls.h); may be NULL */
-    /* On the leader: appends what a selection has of a write. False: that is all of it. May be NULL. */
-    bool (*select)(void *ctx, struct kap_str selection, struct kap_str bytes, struct kap_buf *out);
     void *ctx;
 };
 
@@ -69,10 +65,5 @@ void kap_delivery_brought_all(struct kap_delivery *d);
 void kap_delivery_refuse_writes(struct kap_delivery *d); /* all that wait for their answer */
 /* The reader has too many entries waiting. The leader then adds none, unless only this member is stuck. */
 void kap_delivery_set_full(struct kap_delivery *d, bool is_full);
-
-/* Asks the leader for only a part of each write, until the view changes; "": for all. The log does not interpret a selection.
- * A new leader passes on its last entries as it has got them, so an entry may have been made for another member's selection. */
-void kap_delivery_select(struct kap_delivery *d, struct kap_str selection);
-uint64_t kap_delivery_selection_hash(struct kap_str selection); /* 0 for "" */
 
 #endif

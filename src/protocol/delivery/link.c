@@ -34,7 +34,7 @@ struct peer *peer_of_process(struct kap_delivery *d, uint64_t process)
 static void seal(struct link *l)
 {
     struct packet *packet = kap_alloc(sizeof *packet + l->out.n);
-    *packet = (struct packet){ .number = ++l->number, .held_for = l->held_for, .n = l->out.n };
+    *packet = (struct packet){ .number = ++l->number, .n = l->out.n };
     memcpy(packet->bytes, l->out.p, l->out.n);
     *l->last = packet;
     l->last = &packet->next;
@@ -50,18 +50,6 @@ void link_part(struct peer *p, enum part part, struct kap_str bytes)
     put_text(&p->link.out, bytes);
     if (p->link.out.n >= PACKET_BYTES)
         seal(&p->link);
-}
-
-void link_hold(struct link *l, uint64_t index)
-{
-    l->held_for = index;
-}
-
-void link_release(struct link *l)
-{
-    for (struct packet *packet = l->held_for ? l->unsent : NULL; packet; packet = packet->next)
-        packet->held_for = 0;
-    l->held_for = 0;
 }
 
 static void drop_packet(struct link *l)
@@ -168,13 +156,6 @@ static void resend(struct kap_delivery *d, struct peer *p)
         transmit(d, p, packet);
 }
 
-static bool may_send_packet(const struct kap_delivery *d, const struct peer *p)
-{
-    const struct link *l = &p->link;
-    return l->unsent && p->contact.process && l->in_flight < WINDOW_BYTES &&
-           (!l->unsent->held_for || selection_is_copied(d, l->unsent->held_for));
-}
-
 static void flush_one(struct kap_delivery *d, struct peer *p)
 {
     struct link *l = &p->link;
@@ -182,7 +163,7 @@ static void flush_one(struct kap_delivery *d, struct peer *p)
         seal(l);
     if (!l->in_flight)
         l->resent_at = d->now;
-    while (may_send_packet(d, p)) {
+    while (l->unsent && p->contact.process && l->in_flight < WINDOW_BYTES) {
         const struct packet *packet = l->unsent;
         l->unsent = packet->next;
         l->in_flight += packet->n;
@@ -226,9 +207,10 @@ void link_tick(struct kap_delivery *d)
     }
 }
 
-static bool has_to_send(const struct kap_delivery *d, const struct peer *p)
+static bool has_to_send(const struct peer *p)
 {
-    return p->link.due || (p->contact.process && p->link.out.n) || may_send_packet(d, p);
+    return p->link.due ||
+           (p->contact.process && (p->link.out.n || (p->link.unsent && p->link.in_flight < WINDOW_BYTES)));
 }
 
 bool link_has_room(const struct peer *p)
@@ -252,7 +234,7 @@ int64_t link_deadline(const struct kap_delivery *d)
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
         if (p->listed)
-            at = KAP_MIN(at, has_to_send(d, p) ? d->now : KAP_MIN(p->link.sent_at + pace_of(d, p), stalls_at(p)));
+            at = KAP_MIN(at, has_to_send(p) ? d->now : KAP_MIN(p->link.sent_at + pace_of(d, p), stalls_at(p)));
     }
     return at;
 }

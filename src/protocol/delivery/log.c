@@ -172,7 +172,7 @@ void log_end_entry(struct kap_delivery *d)
     keep(d, d->log.last, entry);
     for (size_t i = 0; i < d->npeers; i++)
         if (view_has(d, d->peers[i].contact.process) || sync_takes_log(&d->peers[i]))
-            selection_send(d, &d->peers[i], entry);
+            link_part(&d->peers[i], PART_LOG_ENTRY, entry);
 }
 
 void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body)
@@ -395,7 +395,8 @@ static void log_take(struct kap_delivery *d, struct kap_str bytes)
     const struct kap_str kind = get_bytes(&r, 1);
     if (r.bad || index <= d->log.last)
         return; /* known: a member that claims the lead receives the same entries from several others */
-    if (index != d->log.last + 1) {
+    /* An older member may pass on a part of a write when its leader fails. The next merge fetches the whole write. */
+    if (index != d->log.last + 1 || kind.p[0] == LOG_RETIRED) {
         view_leave(d, "log entries are missing");
         return;
     }
@@ -407,8 +408,7 @@ static void log_take(struct kap_delivery *d, struct kap_str bytes)
     case LOG_VIEW: take_view(d, &r, index, bytes); break;
     case LOG_TOPIC: topic_forget(d, r.in, index, false); break;
     case LOG_STATE: take_state(d, &r, index); break;
-    case LOG_INPUT: input_on_entry(d, &r, 0); break;
-    case LOG_PARTIAL_INPUT: selection_on_entry(d, &r); break;
+    case LOG_INPUT: input_on_entry(d, &r); break;
     case LOG_RECORD: take_record(d, &r, index); break;
     case LOG_CALL: calls_on_owner(d, &r); break;
     case LOG_RESPONSE: calls_on_response(d, &r); break;

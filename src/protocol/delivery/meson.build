@@ -14,7 +14,6 @@ sources += files(
     'relay.c',
     'responses.c',
     'route.c',
-    'selection.c',
     'sources.c',
     'sync.c',
     'view.c',

@@ -62,7 +62,6 @@ void view_set(struct kap_delivery *d, uint64_t number, const struct view_member 
         return;
     }
     d->view.role = d->view.leader == d->process ? LEADS : FOLLOWS;
-    selection_begin_view(d, d->view.leader != leader_before);
     if (joins)
         input_step(d, KAP_DELIVERY_JOINED);
     if (d->view.leader != leader_before || (d->view.role == LEADS && !led))

@@ -52,13 +52,6 @@ bool kap_placement_runs(const struct kap_placement *p, struct kap_str task, stru
     return self < p->n && kap_rendezvous_has(task, ids, p->n, p->redundancy, self);
 }
 
-const char *kap_placement_standby(const struct kap_placement *p, struct kap_str task)
-{
-    uint32_t order[KAP_MEMBERS_MAX];
-    const size_t copies = kap_placement_copies(p);
-    return kap_placement_rank(p, task, order) > copies ? p->members[order[copies]] : NULL;
-}
-
 size_t kap_placement_keepers(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX])
 {
     const size_t copies = kap_placement_copies(p);
@@ -71,21 +64,4 @@ const char *kap_placement_first(const struct kap_placement *p, struct kap_str ta
 {
     uint32_t order[KAP_MEMBERS_MAX];
     return kap_placement_rank(p, task, order) > 0 ? p->members[order[0]] : NULL;
-}
-
-void kap_placement_rank_for_input(const struct kap_placement *p, uint32_t ret[static KAP_MEMBERS_MAX])
-{
-    (void)kap_placement_rank(p, KAP_STR(""), ret);
-}
-
-bool kap_placement_gets_all(const struct kap_placement *p, struct kap_str member)
-{
-    uint32_t order[KAP_MEMBERS_MAX];
-    if (!p->may_select || kap_placement_copies(p) == p->n)
-        return true;
-    kap_placement_rank_for_input(p, order);
-    for (size_t i = KAP_FULL_MEMBERS; i < p->n; i++)
-        if (kap_str_is(member, p->members[order[i]]))
-            return false;
-    return true;
 }

@@ -14,7 +14,6 @@ struct kap_placement {
     kap_uuid members[KAP_MEMBERS_MAX]; /* that run and are not leaving */
     size_t n;
     size_t redundancy; /* replicas of each task; 0: on all members */
-    bool may_select;   /* [cluster] select-measurements of this member; kap_placement_set() keeps it */
 };
 
 struct kap_placement_member {
@@ -31,20 +30,12 @@ size_t kap_placement_copies(const struct kap_placement *p);
  * Returns their number. */
 size_t kap_placement_rank(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX]);
 bool kap_placement_runs(const struct kap_placement *p, struct kap_str task, struct kap_str member);
-/* The member that would run the task next. NULL: there is none. */
-const char *kap_placement_standby(const struct kap_placement *p, struct kap_str task);
 /* So many members have the checkpoint of a task: the replicas, and the next ones of its order. The standby always has it. Each copy
  * costs a transfer and a file in each interval, so larger clusters have no more. */
 enum { KAP_CHECKPOINT_MEMBERS = 5 };
-/* The members that keep a copy of it, as indices into p->members. Returns their number. */
+/* The members that keep a copy of it, as indices into p->members. The first one is the standby. Returns their number. */
 size_t kap_placement_keepers(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX]);
 /* The first member that runs the task; it sends the checkpoint. NULL: no member runs it. */
 const char *kap_placement_first(const struct kap_placement *p, struct kap_str task);
-
-/* So many members always get all measurements, and so do all if each runs every task or none may select. They are the first
- * ones of this order. */
-enum { KAP_FULL_MEMBERS = 3 };
-void kap_placement_rank_for_input(const struct kap_placement *p, uint32_t ret[static KAP_MEMBERS_MAX]);
-bool kap_placement_gets_all(const struct kap_placement *p, struct kap_str member);
 
 #endif

@@ -229,7 +229,6 @@ struct kap_engine {
     struct kap_map *tasks; /* by id; taps are not in it */
     struct kap_map *taps;  /* by handle */
     uint64_t task_seq;
-    _Atomic uint64_t readers; /* see kap_engine_readers() */
     void (*on_failure)(void *ctx, struct kap_str id, const char *error);
     void *on_failure_ctx;
 

@@ -410,7 +410,7 @@ static void count_input(const struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
     count(e, &in->batch, in->began_ns);
-    if ((in->batch.n || in->is_ordered) && !in->is_own) /* An entry may have only the points of other members' tasks. */
+    if (in->batch.n && !in->is_own)
         atomic_store_explicit(&e->came_ns, in->began_ns, memory_order_relaxed);
     if (in->is_for_log && !in->is_logged && in->batch.n)
         e->log.leave_out(e->log.ctx, in->batch.n);

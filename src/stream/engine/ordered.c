@@ -110,14 +110,6 @@ bool kap_engine_is_idle(const struct kap_engine *e)
     return true;
 }
 
-uint64_t kap_engine_readers(struct kap_engine *e)
-{
-    kap_lock(&e->tasks_lock);
-    const uint64_t readers = kap_map_len(e->taps) ? 0 : e->readers + 1;
-    kap_unlock(&e->tasks_lock);
-    return readers;
-}
-
 /* In a cluster only entries advance the position, as it has the same meaning on all members. */
 int64_t kap_engine_position(struct kap_engine *e)
 {

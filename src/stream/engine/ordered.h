@@ -34,9 +34,6 @@ void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct k
 
 bool kap_engine_is_idle(const struct kap_engine *e); /* the workers have processed all input; takes no lock */
 
-/* A number that changes whenever a task or a tap begins to read points. 0: there is a tap, which reads all measurements. */
-uint64_t kap_engine_readers(struct kap_engine *e);
-
 /* Input so far has times up to this one in the input log, and later input has later times. */
 int64_t kap_engine_position(struct kap_engine *e);
 

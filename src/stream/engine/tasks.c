@@ -270,7 +270,6 @@ static void let_in(struct kap_engine *e, struct kap_task *t, const struct kap_he
 {
     struct add *a = KAP_NEW(struct add);
     *a = (struct add){ { .run = run_add }, t, held, fed };
-    e->readers++;
     for (size_t i = 0; i < t->ningress_dbs; i++)
         kap_ingress_db_use(e, t->ingress_dbs[i], t->worker->number, 1);
     kap_worker_send(t->worker, &a->msg);

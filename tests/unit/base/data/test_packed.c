@@ -85,44 +85,26 @@ TEST(another_member_gets_the_same_points)
     member_done(&there);
 }
 
-/* Appends the lines of measurement m1, and sets *ret_others to the number of the others. */
-static void add_lines_of_m1(struct kap_str lines, struct kap_buf *to, size_t *ret_others)
-{
-    *ret_others = 0;
-    for (const char *p = lines.p, *end; p < lines.p + lines.n; p = end) {
-        end = strchr(p, '\n') + 1;
-        if (p[1] == '1')
-            kap_buf_addn(to, p, (size_t)(end - p));
-        else
-            ++*ret_others;
-    }
-}
-
-TEST(a_copy_of_several_bodies_has_the_selected_points_in_their_order)
+TEST(a_body_of_several_batches_has_their_points_in_their_order)
 {
     struct member here = member_new(), there = member_new();
-    KAP_AUTO_BUF struct kap_buf selection = { 0 };
     struct kap_random r;
     kap_random_seed(&r, 2);
-    kap_selection_add(&selection, KAP_STR("db"), KAP_STR("m1"));
-    kap_selection_finish(&selection);
-    const struct kap_selector selector = kap_selector_of(kap_buf_str(&selection), KAP_STR("db"));
     for (int run = 0; run < 50; run++) {
         KAP_AUTO_BUF struct kap_buf expected = { 0 };
-        KAP_AUTO_BUF struct kap_buf copied = { 0 };
+        KAP_AUTO_BUF struct kap_buf joined = { 0 };
         KAP_AUTO_BUF struct kap_buf received = { 0 };
-        struct kap_packed_copy copy = { 0 };
-        for (int body = 0; body <= run % 3; body++) {
+        struct kap_packed_body so_far = { 0 };
+        for (int batch = 0; batch <= run % 3; batch++) {
             KAP_AUTO_BUF struct kap_buf lines = { 0 };
             KAP_AUTO_BUF struct kap_buf packed = { 0 };
-            size_t others;
             for (uint64_t n = 50 + kap_random_below(&r, 1000); n > 0; n--)
                 add_random_line(&r, &lines);
-            add_lines_of_m1(kap_buf_str(&lines), &expected, &others);
+            kap_buf_add(&expected, kap_buf_str(&lines));
             pack(&here, kap_buf_str(&lines), &packed);
-            assert_int_equal(kap_packed_copy(&copy, &selector, kap_buf_str(&packed), &copied), others);
+            kap_packed_append(&so_far, &here.batch, &joined);
         }
-        assert_int_equal(unpack(&there, kap_buf_str(&copied), &received), KAP_OK);
+        assert_int_equal(unpack(&there, kap_buf_str(&joined), &received), KAP_OK);
         assert_string_equal(received.p, expected.p);
     }
     member_done(&here);

@@ -80,12 +80,18 @@ TEST(a_member_that_dies_moves_only_what_it_had)
     assert_int_equal(moves(&before, &after), had);
 }
 
+static const char *find_standby(const struct kap_placement *p, struct kap_str task)
+{
+    uint32_t keepers[KAP_MEMBERS_MAX];
+    return kap_placement_keepers(p, task, keepers) > 0 ? p->members[keepers[0]] : NULL;
+}
+
 TEST(the_standby_is_the_one_who_runs_it_when_a_holder_dies)
 {
     char buf[16];
     for (int i = 0; i < TASKS; i++) {
         const struct kap_placement before = place(6, 2);
-        const char *standby = kap_placement_standby(&before, task_of(i, buf));
+        const char *standby = find_standby(&before, task_of(i, buf));
         assert_non_null(standby);
         assert_false(kap_placement_runs(&before, task_of(i, buf), kap_str(standby)));
         for (size_t m = 0; m < 6; m++) {
@@ -110,31 +116,17 @@ TEST(five_members_have_a_checkpoint_and_the_standby_always_does)
         assert_int_equal(kap_placement_keepers(&p, KAP_STR("t"), keepers), cases[i].keepers);
         for (size_t k = 0; k < cases[i].keepers; k++)
             assert_false(kap_placement_runs(&p, KAP_STR("t"), kap_str(p.members[keepers[k]])));
-        if (cases[i].keepers)
-            assert_string_equal(p.members[keepers[0]], kap_placement_standby(&p, KAP_STR("t")));
     }
 }
 
 TEST(with_a_copy_everywhere_there_is_no_standby)
 {
     const struct kap_placement everywhere = place(4, 0), enough = place(3, 3), nobody = place(0, 2);
-    assert_null(kap_placement_standby(&everywhere, KAP_STR("t")));
-    assert_null(kap_placement_standby(&enough, KAP_STR("t")));
-    assert_null(kap_placement_standby(&nobody, KAP_STR("t")));
+    assert_null(find_standby(&everywhere, KAP_STR("t")));
+    assert_null(find_standby(&enough, KAP_STR("t")));
+    assert_null(find_standby(&nobody, KAP_STR("t")));
     assert_null(kap_placement_first(&nobody, KAP_STR("t")));
     assert_non_null(kap_placement_first(&everywhere, KAP_STR("t")));
-}
-
-TEST(all_members_get_all_points_unless_they_may_select)
-{
-    struct kap_placement p = place(6, 2);
-    for (int may_select = 0; may_select < 2; may_select++) {
-        int full = 0;
-        p.may_select = may_select;
-        for (int m = 0; m < 6; m++)
-            full += kap_placement_gets_all(&p, kap_str(ids[m]));
-        assert_int_equal(full, may_select ? KAP_FULL_MEMBERS : 6);
-    }
 }
 
 TEST(tasks_are_spread_evenly)
