@@ -96,11 +96,6 @@ static void members_set_cluster_id(void *ctx, struct kap_str cluster_id)
     kap_cluster_touch(c);
 }
 
-bool kap_cluster_lacks_definitions(const struct kap_cluster *c)
-{
-    return c->joins || (kap_members_count(c->members) > 1 && kap_catalog_is_new(c->catalog));
-}
-
 static void members_list_changed(void *ctx)
 {
     struct kap_cluster *c = ctx;

@@ -99,8 +99,6 @@ bool kap_cluster_send(struct kap_cluster *c, struct kap_str member, struct kap_s
 void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool leaves);
 /* Does this member run a copy of the task? By [cluster] task-redundancy and the members that live. Any thread. */
 bool kap_cluster_places(struct kap_cluster *c, struct kap_str task);
-/* This member was added, and does not have the definitions of the others yet. The loop's thread. */
-bool kap_cluster_lacks_definitions(const struct kap_cluster *c);
 bool kap_cluster_has_join(const struct kap_cluster *c); /* [cluster] join */
 bool kap_cluster_is_self(const struct kap_cluster *c, struct kap_str member);
 /* Where all tasks run, as this member sees it now: kap_placement_rank() and _copies() for one. Any thread. */

@@ -105,17 +105,6 @@ void kap_peers_request(struct kap_peers *p, struct kap_str from, uint64_t number
         kap__rpc__peer_call__free_unpacked(call, NULL);
 }
 
-void kap_peers_reply_soon(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err)
-{
-    struct reply *r = KAP_NEW(struct reply);
-    r->p = p;
-    r->number = number;
-    r->status = status;
-    if (status != KAP_OK)
-        r->err = *err;
-    kap_loop_post(p->loop, reply_on_loop, r);
-}
-
 /* --- asking --- */
 
 struct later {

@@ -35,8 +35,6 @@ void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_later_fn fn
 /* The loop's thread. */
 void kap_peers_request(struct kap_peers *p, struct kap_str from, uint64_t number, struct kap_str bytes);
 void kap_peers_reply(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err);
-/* The first one from any thread. */
-void kap_peers_reply_soon(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err);
 /* A call from the loop, without waiting: fn() has the answer, on the loop; NULL unless the status is KAP_OK. */
 typedef void (*kap_peers_answer_fn)(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *answer);
 void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,

@@ -14,7 +14,7 @@ struct series {
 
 struct kap_past_points {
     struct series *v;
-    size_t n, cap, points, bytes;
+    size_t n, cap, points;
 };
 
 struct kap_past_points *kap_past_points_new(void)
@@ -37,11 +37,6 @@ void kap_past_points_free(struct kap_past_points *p)
 size_t kap_past_points_count(const struct kap_past_points *p)
 {
     return p->points;
-}
-
-size_t kap_past_points_bytes(const struct kap_past_points *p)
-{
-    return p->bytes + p->cap * sizeof *p->v;
 }
 
 /* InfluxDB says "" for a tag that the series lacks. */
@@ -89,7 +84,6 @@ static void finish(struct kap_past_points *p, struct series *s)
     kap_free(s->pack.last.columns);
     s->pack.last = (struct kap_pack_state){ 0 };
     p->points += s->pack.points;
-    p->bytes += s->pack.bytes.n;
 }
 
 void kap_past_points_add_some(struct kap_past_points *p, const struct kap_sym *db, const struct kap_sym *rp,
@@ -145,8 +139,7 @@ void kap_past_points_move(struct kap_past_points *p, struct kap_past_points *fro
         memcpy(p->v + p->n, from->v, from->n * sizeof *p->v);
     p->n += from->n;
     p->points += from->points;
-    p->bytes += from->bytes;
-    from->n = from->points = from->bytes = 0;
+    from->n = from->points = 0;
 }
 
 /* --- bytes: numbers of 8 bytes, texts with their length --- */

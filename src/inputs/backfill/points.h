@@ -25,7 +25,6 @@ void kap_past_points_add_logged(struct kap_past_points *p, const struct kap_poin
 /* Moves all series of another one, which is empty then. */
 void kap_past_points_move(struct kap_past_points *p, struct kap_past_points *from);
 size_t kap_past_points_count(const struct kap_past_points *p);
-size_t kap_past_points_bytes(const struct kap_past_points *p); /* of memory, about */
 
 /* To and from bytes, for files. What is read is added. KAP_EINVAL: the bytes are damaged. */
 void kap_past_points_write(const struct kap_past_points *p, struct kap_buf *to);

@@ -275,11 +275,6 @@ void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *
     commit(d);
 }
 
-void kap_delivery_set_redundancy(struct kap_delivery *d, size_t redundancy)
-{
-    d->config.redundancy = redundancy;
-}
-
 void kap_delivery_leave(struct kap_delivery *d)
 {
     delivery_enter(d);

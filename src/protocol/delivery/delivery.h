@@ -271,7 +271,6 @@ void kap_delivery_note_late(struct kap_delivery *d, struct kap_str topic, struct
 /* All listed members, after any change. The list may contain this member. Listed as KAP_LIFE_UNKNOWN, this
  * member does not have the definitions of handlers yet; it does not lead until it has them, or for five seconds. */
 void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *members, size_t n);
-void kap_delivery_set_redundancy(struct kap_delivery *d, size_t redundancy);
 /* The driver has deleted the state of this ID. */
 void kap_delivery_forget(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
 /* The driver has deleted the topic. Only a deletion on the leader reaches the other members. */

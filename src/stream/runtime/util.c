@@ -97,14 +97,6 @@ const struct kap_tags *kap_tag_buf_tags(const struct kap_tag_buf *b)
     return kap_tags_new(b->v, b->n);
 }
 
-const struct kap_sym **kap_syms(struct kap_arena *a, struct kap_strings names)
-{
-    const struct kap_sym **v = KAP_ARENA_ARRAY(a, const struct kap_sym *, names.n ? names.n : 1);
-    for (size_t i = 0; i < names.n; i++)
-        v[i] = kap_sym(names.v[i]);
-    return v;
-}
-
 bool kap_syms_has(const struct kap_sym *const *v, size_t n, const struct kap_sym *key)
 {
     for (size_t i = 0; i < n; i++)

@@ -43,8 +43,6 @@ void kap_tag_buf_set(struct kap_tag_buf *b, const struct kap_sym *key, struct ka
 bool kap_tag_buf_del(struct kap_tag_buf *b, const struct kap_sym *key);
 const struct kap_tags *kap_tag_buf_tags(const struct kap_tag_buf *b);
 
-/* Symbols of a list of strings, in the arena. */
-const struct kap_sym **kap_syms(struct kap_arena *a, struct kap_strings names);
 bool kap_syms_has(const struct kap_sym *const *v, size_t n, const struct kap_sym *key);
 
 /* Names with values in the order they were written, as .field('x', 1.0) and .tag('k', 'v') give them. */
