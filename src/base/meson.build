@@ -36,6 +36,7 @@ sources += files(
     'percent.c',
     'pool.c',
     'power.c',
+    'processors.c',
     'quarantine.c',
     'random.c',
     'shadow.c',

@@ -72,6 +72,7 @@ unit_tests = {
         'log',
         'loop',
         'number',
+        'processors',
         'size',
         'steady',
         'text',

@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/processors.h"
 #include "base/pool.h"
 #include "base/thread.h"
 #include "base/timer.h"
@@ -84,7 +85,7 @@ struct kap_httpd {
 /* On two processors one thread receives while a worker has the other: with a second one each point costs half as much again. */
 static unsigned usual_threads(void)
 {
-    return sysconf(_SC_NPROCESSORS_ONLN) > 2 ? 2 : 1;
+    return kap_count_processors() > 2 ? 2 : 1;
 }
 
 struct kap_httpd *kap_httpd_new(const struct kap_httpd_options *options)

@@ -6,6 +6,7 @@
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/processors.h"
 #include "base/thread.h"
 #include "config/config.h"
 
@@ -79,7 +80,7 @@ static void take_profile(struct kap_request *rq, int64_t seconds)
 {
     void *frame;
     (void)backtrace(&frame, 1); /* its first call loads a library, which an interrupt must not */
-    profile.cap = (size_t)(seconds * HZ * KAP_MAX(sysconf(_SC_NPROCESSORS_ONLN), 1));
+    profile.cap = (size_t)(seconds * HZ * kap_count_processors());
     profile.v = kap_calloc(profile.cap, sizeof *profile.v);
     profile.n = 0;
     const bool ok = set_timer(true);

@@ -1,10 +1,10 @@
 #include "stream/engine/core.h"
 
 #include "base/mem.h"
+#include "base/processors.h"
 #include "base/stopping.h"
 
 #include <stdatomic.h>
-#include <unistd.h>
 
 static const struct kap_engine_limits default_limits = {
     .queue_bytes = 4u << 20,
@@ -25,12 +25,6 @@ static struct kap_engine_limits limits_of(const struct kap_engine_limits *l)
         .forget_groups_ns = l->forget_groups_ns,
         .max_names = l->max_names ? l->max_names : default_limits.max_names,
     };
-}
-
-static unsigned cores(void)
-{
-    const long n = sysconf(_SC_NPROCESSORS_ONLN);
-    return n < 1 ? 1 : (unsigned)KAP_MIN(n, (long)KAP_WORKERS_MAX);
 }
 
 enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap_engine **ret, struct kap_error *err)
@@ -55,7 +49,8 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
     kap_mutex_init(&e->saves_lock, "engine:saves");
     kap_mutex_init(&e->order_lock, "engine:order");
     pthread_cond_init(&e->tasks_changed, NULL);
-    const unsigned n = opts->workers ? KAP_MIN(opts->workers, (unsigned)KAP_WORKERS_MAX) : cores();
+    const unsigned wanted = opts->workers ? opts->workers : kap_count_processors();
+    const unsigned n = KAP_MIN(wanted, (unsigned)KAP_WORKERS_MAX);
     e->workers = KAP_ARRAY(struct kap_worker, n);
     for (; e->nworkers < n; e->nworkers++) {
         const enum kap_status st = kap_worker_start(&e->workers[e->nworkers], e, e->nworkers, err);
