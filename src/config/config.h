@@ -130,7 +130,7 @@ struct kap_config_http {         /* [http] */
     struct kap_str console_url;  /* "": this member's API address */
     struct kap_str bind_address; /* ":9092" */
     struct kap_str advertise_address;
-    bool auth_enabled, log_enabled, write_tracing, pprof_enabled, https_enabled;
+    bool auth_enabled, log_enabled, log_accepted_writes, write_tracing, pprof_enabled, https_enabled;
     struct kap_str https_certificate, https_private_key, shared_secret;
     struct kap_strings allowed_origins; /* web pages of others that may call; ours */
     struct kap_str user_header;         /* "": none */

@@ -366,6 +366,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .certificate_file = http->https_certificate.p,
         .private_key_file = http->https_private_key.p,
         .log_requests = http->log_enabled,
+        .omits_accepted_writes = !http->log_accepted_writes,
         .max_connections = possible_connections(http->max_connections),
         .max_large_bytes = (size_t)http->max_write_bytes,
         .origins = d->origins = kap_origins_new(&(struct kap_origins_options){ .allowed = &http->allowed_origins,

@@ -20,7 +20,7 @@ import unittest
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Cluster, Failed, Sink, soak_only, wait_for  # noqa: E402
+from cluster import ROOT, SOAK, Cluster, Failed, Sink, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PING = b'GET /kapacitor/v1/ping HTTP/1.1\r\nHost: a\r\n\r\n'
@@ -60,6 +60,23 @@ class WithServer(unittest.TestCase):
 
     def resident(self):
         return int(pathlib.Path(f'/proc/{self.server.process.pid}/statm').read_text().split()[1]) * 4096
+
+
+class RequestLog(unittest.TestCase):
+    def test_the_packaged_configuration_logs_only_writes_that_fail(self):
+        packaged = ''.join(re.findall(r'(?m)^log-.*\n', (ROOT / 'etc/kapacitor.conf').read_text()))
+        for keys, statuses in ((packaged, ['400']), ('', ['204', '400'])):
+            with Cluster(BUILD, ('serverA',)) as cluster:
+                server = cluster.members[0]
+                server.config.write_text(server.config.read_text().replace('log-enabled = false', keys))
+                server.start()
+                paths = ('/write?db=d', '/kapacitor/v1/write?db=d', '/api/v2/write?bucket=d', '/api/v3/write_lp?db=d')
+                for path in paths:
+                    self.assertEqual([server.request('POST', path, body)[0] for body in ('m v=1', 'm v=')], [204, 400])
+                server.request('GET', '/query?q=SHOW+DATABASES')
+                server.stop()
+                logged = re.findall(r'uri="?\S*/(write|query).* status=(\d+)', server.log.read_text())
+                self.assertCountEqual(logged, [('query', '200')] + [('write', status) for status in statuses] * len(paths))
 
 
 class Senders(WithServer):

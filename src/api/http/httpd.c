@@ -391,6 +391,13 @@ static void *request_begins(void *ctx, const char *uri, struct MHD_Connection *c
     return rq;
 }
 
+/* Writers may also call /query, which takes no large bodies. */
+static bool is_accepted_write(const struct kap_request *rq)
+{
+    const unsigned write = KAP_FOR_WRITERS | KAP_ROUTE_LARGE;
+    return (kap_request_flags(rq) & write) == write && rq->status / 100 == 2;
+}
+
 static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
 {
     struct kap_httpd *h = ctx;
@@ -399,7 +406,7 @@ static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls,
         return;
     *con_cls = NULL;
     kap_connection_is(rq->connection, KAP_CONNECTION_IDLE, NULL);
-    if (h->options.log_requests && rq->status != 0)
+    if (h->options.log_requests && rq->status != 0 && !(h->options.omits_accepted_writes && is_accepted_write(rq)))
         kap_request_log(rq);
     kap_lock(&h->lock);
     if (rq->prev_active)

@@ -35,6 +35,7 @@ struct kap_httpd_options {
     const char *tls_priorities;   /* of GnuTLS; "" or NULL: the library's */
     const char *version;          /* X-Kapacitor-Version; NULL: KAP_HTTP_VERSION */
     bool log_requests;
+    bool omits_accepted_writes;        /* from the log of requests */
     unsigned threads;                  /* for connections; 0: 2, or 1 where there are no more than two processors */
     unsigned workers;                  /* for calls that may wait; 0: 4 */
     unsigned max_connections;          /* 0: 16384 */
