@@ -60,15 +60,15 @@ const operations = {
     }
   },
   type: (text) => page.keyboard.type(text),
-  click: (selector) => page.locator(selector).setTimeout(5000).click(),
+  click: (selector) => page.locator(selector).setTimeout(25000).click(),
   select: async (selector, value) => {
     const offers = (s, v) => [...(document.querySelector(s)?.options ?? [])].some((o) => o.value === v)
-    await page.waitForFunction(offers, { timeout: 5000, polling: 100 }, selector, value)
+    await page.waitForFunction(offers, { timeout: 25000, polling: 100 }, selector, value)
     await page.select(selector, value)
   },
   // Down by so many pixels, with the mouse.
   drag: async (selector, down) => {
-    const { x, y } = await (await page.waitForSelector(selector, { timeout: 5000 })).clickablePoint()
+    const { x, y } = await (await page.waitForSelector(selector, { timeout: 25000 })).clickablePoint()
     await page.mouse.move(x, y)
     await page.mouse.down()
     await page.mouse.move(x, y + down, { steps: 3 })

@@ -2,7 +2,7 @@
 import json
 import subprocess
 
-from cluster import ROOT, Failed
+from cluster import ROOT, Failed, relax_limit
 
 
 class Browser:
@@ -24,6 +24,9 @@ class Browser:
 
     def text(self):
         return self.eval('document.body.innerText')
+
+    def until(self, expression, seconds):
+        return self.__getattr__('until')(expression, relax_limit(seconds))
 
     def sees(self, *texts, seconds=10):
         """Waits until the page shows all of them."""

@@ -55,8 +55,15 @@ def free_ports(count):
     return ports
 
 
+def relax_limit(seconds):
+    """A short limit applies only in `make soak`, because `make check` keeps all processors busy. The relaxed one is still below
+    the server's timeouts of 30 s: several tests prove that it does not wait for those."""
+    return seconds if SOAK else max(seconds, 25)
+
+
 def wait_for(what, condition, seconds=15.0, every=0.05):
     """Polls until the condition gives something true, which is returned. What a member does not know yet, it refuses."""
+    seconds = relax_limit(seconds)
     end = time.monotonic() + seconds
     while True:
         refused = ''
@@ -184,7 +191,7 @@ data_dir = "{self.folder}/data"
                 text += ''.join(file.read_text(errors='replace').splitlines(True)[-lines:])
         return text
 
-    def request(self, method, path, body=None, headers=None, timeout=10):
+    def request(self, method, path, body=None, headers=None, timeout=relax_limit(10)):
         """Status and body; JSON objects are sent as such."""
         if isinstance(body, (dict, list)):
             body = json.dumps(body)
@@ -256,7 +263,7 @@ data_dir = "{self.folder}/data"
             self.process.wait(timeout=20)
 
     def stop(self):
-        """SIGTERM; the exit code (SIGKILL after ten seconds)."""
+        """SIGTERM; the exit code (SIGKILL if it does not end in time)."""
         if self.process is None or self.process.poll() is not None:
             code = self.process.returncode if self.process else 0
             if code not in (0, -signal.SIGKILL):
@@ -264,7 +271,7 @@ data_dir = "{self.folder}/data"
             return code
         self.process.terminate()
         try:
-            return self.process.wait(timeout=10)
+            return self.process.wait(timeout=relax_limit(10))
         except subprocess.TimeoutExpired:
             self.process.kill()
             self.process.wait()

@@ -90,7 +90,7 @@ bind-address = "127.0.0.1:{self.rpc}"
     def query(self, text, db='d'):
         """The series of the answer's first result."""
         with urllib.request.urlopen(f'{self.url}/query?{self.parameters(q=text, db=db)}', data=b'',
-                                    timeout=10, context=self.context) as answer:
+                                    timeout=30, context=self.context) as answer:
             result = json.load(answer)['results'][0]
         if 'error' in result:
             raise StatementFailed(result['error'])
@@ -100,7 +100,7 @@ bind-address = "127.0.0.1:{self.rpc}"
         lines = list(lines)
         for first in range(0, len(lines), WRITE_LINES):
             urllib.request.urlopen(f'{self.url}/write?{self.parameters(db=db, rp=rp, precision=precision)}',
-                                   data='\n'.join(lines[first:first + WRITE_LINES]).encode(), timeout=10, context=self.context)
+                                   data='\n'.join(lines[first:first + WRITE_LINES]).encode(), timeout=30, context=self.context)
 
     def subscriptions(self):
         """{(database, policy, name): (mode, destinations)}"""

@@ -75,7 +75,7 @@ class Silences(Alerts):
                                         '-comment', 'deploy', '1h')
         self.assertEqual(code, 0)
         name = name.strip()
-        wait_for('the other member has it', lambda: self.cluster.members[1].get('/alerts/silences')['silences'], 1 if SOAK else 15)
+        wait_for('the other member has it', lambda: self.cluster.members[1].get('/alerts/silences')['silences'], 1)
         for member in self.cluster.members:
             self.write('cpu', 'web1', 20, member=member)
             self.write('cpu', 'db1', 20, member=member)
@@ -88,7 +88,7 @@ class Silences(Alerts):
         self.assertIn(name, shown)
         self.assertIn('tag=host=web*', shown)
         self.cluster.members[1].client('kapacitor', 'silence', 'remove', name)
-        wait_for('it is gone everywhere', lambda: not self.member.get('/alerts/silences')['silences'], 1 if SOAK else 15)
+        wait_for('it is gone everywhere', lambda: not self.member.get('/alerts/silences')['silences'], 1)
         for member in self.cluster.members:
             self.write('cpu', 'web1', 21, member=member)
         wait_for('the host is told of again', lambda: ('web1', 'CRITICAL') in seen(sink))
@@ -179,6 +179,8 @@ class Console(Alerts):
             self.assertTrue(row['message'].endswith('/alerts/disk/db-1%2Fvar'), row['message'])
             self.assertEqual(member.get('/alerts/events/disk/db-1/var')['id'], 'db-1/var')
         wait_for('pages hear of it', lambda: any(n == 'alerts' and d['alerts'][0]['id'] == 'db-1/var' for n, d in changes))
+        wait_for('it is sent', sink.all)
+        wait_delivered(self.cluster.members)
         for member in self.cluster.members:
             told = wait_for('all know who was told', lambda m=member: self.rows(m)['db-1/var']['told'])
             self.assertEqual([(t['handler'], t['kind'], t['result']) for t in told], [('post', 'post', 'sent')])
@@ -192,8 +194,7 @@ class Console(Alerts):
         taken = second.post('/alerts/take', {'alerts': [name], 'by': 'ann', 'note': 'new disk'})
         self.assertEqual(taken['alerts'], 1)
         for member in self.cluster.members:
-            wait_for('all see who is on it', lambda m=member: self.rows(m).get('db-1/var', {}).get('by', {}).get('name') == 'ann',
-                     3 if SOAK else 15)
+            wait_for('all see who is on it', lambda m=member: self.rows(m).get('db-1/var', {}).get('by', {}).get('name') == 'ann', 3)
         told = len(sink.deliveries)
         feed(16)
         feed(25)
@@ -564,8 +565,9 @@ class ReplayOnAFollower(Alerts):
         wait_for('the live events', lambda: seen(sink) == [('a', 'CRITICAL'), ('a', 'OK')])
         follower.post('/replays', {'id': 'main', 'task': 't', 'recording': 'r'})
         wait_for('the replayed event', lambda: seen(sink)[2:] == [('a', 'CRITICAL')])
+        wait_settled(members)
         for member in members:
-            self.assertEqual(member.get('/alerts/topics/main:t:alert2')['level'], 'OK')
+            wait_for('the topic has the live level', lambda m=member: m.get('/alerts/topics/main:t:alert2')['level'] == 'OK')
 
 
 class TasksThatGo(Alerts):

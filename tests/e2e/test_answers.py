@@ -15,7 +15,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
-from cluster import Cluster, wait_for  # noqa: E402
+from cluster import Cluster, wait_delivered, wait_for  # noqa: E402
 from test_console import is_missing  # noqa: E402
 
 BUILD = pathlib.Path((sys.argv[2:] or sys.argv[1:])[0]).resolve()
@@ -96,6 +96,7 @@ class Answers(unittest.TestCase):
         """Raises an alert; the notification of the phone."""
         self.a.write(f'disk,host={host} used=96.5 {time.time_ns()}\n', db='telegraf')
         [sent] = wait_for('the phone rings', lambda: self.phone.about(host))
+        wait_delivered(self.cluster.members)
         for member in self.cluster.members:
             wait_for('members know who was notified', lambda m=member: m.get(f'/alerts/events/disk/{host}')['told'])
         return sent
@@ -211,10 +212,9 @@ class Answers(unittest.TestCase):
         self.assertEqual((answer.headers['Referrer-Policy'], answer.headers['Cache-Control']), ('no-referrer', 'no-store'))
         self.assertIn("default-src 'none'", answer.headers['Content-Security-Policy'])
         self.a.request('PUT', link)
+        wait_for('the requests are logged', lambda: '/a/[REDACTED]' in self.a.log.read_text())
         for member in self.cluster.members:
-            log = member.log.read_text()
-            self.assertIn('/a/[REDACTED]', self.a.log.read_text())
-            self.assertNotIn(token, log)
+            self.assertNotIn(token, member.log.read_text())
         sent = self.a.request('GET', '/kapacitor/v1/alerts/deliveries?done=true&body=true&event=db-4')[1]
         self.assertIn('/a/***', sent)
         self.assertNotIn(token, sent)

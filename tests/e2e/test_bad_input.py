@@ -116,7 +116,7 @@ class Status(WithCluster):
             code, text = member.client('kapacitor-ctl', 'status', '-json', check=False)
             return code, json.loads(text)['problems']
         wait_for('where it is', lambda: problems(b) == (5, [problem]))
-        self.assertEqual(problems(a), (5, [f'at serverB:{b.http}: {problem}']))
+        wait_for('at the other member', lambda: problems(a) == (5, [f'at serverB:{b.http}: {problem}']))
         self.assertIn(f'Problem: at serverB:{b.http}: {problem}', a.client('kapacitor-ctl', 'status', check=False)[1])
 
 

@@ -138,7 +138,8 @@ class Scaling(WithServer):
             wait_for('one more', lambda n=i: replicas['web'] == 1 + n)
         self.load(110, 10)
         self.assertEqual(changes(), 3)
-        first, = {m for m in self.cluster.members if m.get('/tasks/t')['stats']['node-stats']['k8s_autoscale2']['increase_events']}
+        first, = wait_for('the changes are counted', lambda: [
+            m for m in self.cluster.members if m.get('/tasks/t')['stats']['node-stats']['k8s_autoscale2']['increase_events']])
         first.kill()
         first.process = None
         others = [m for m in self.cluster.members if m is not first]

@@ -180,7 +180,7 @@ class InANode(Faults):
         self.other_alerts_arrive()
         self.assertEqual(len(set(self.ended)), len(self.ended), 'no member crashes twice')
         self.assertRegex(self.crash_lines()[0], r'thread="worker \d+" work="task/bad" stack="planted_crash')
-        self.assertFalse(any('bad' in m.running() for m in self.members))
+        self.until('no member runs the task', lambda: not any('bad' in m.running() for m in self.members))
         self.until('the task shows the reason', lambda: 'quarantined' in self.first.get('/tasks/bad')['error'])
         self.reported('task/bad is quarantined')
 

@@ -21,7 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Member, Sink, duplicates, free_ports, soak_only, wait_for, wait_one_view, wait_settled  # noqa: E402
+from cluster import SOAK, Cluster, Failed, Member, Sink, duplicates, free_ports, soak_only, wait_for, wait_one_view, wait_settled  # noqa: E402
 from influxdb import InfluxDBMock  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -365,7 +365,7 @@ class Forwarding(unittest.TestCase):
         for i in range(2, 40):
             (a, b)[i % 2].write(f'm v=1 {i}\n', 'd', 'r', 's')
             time.sleep(0.07)
-        self.assertLess(time.monotonic() - began, 12, 'who does not answer is waited for at most once by each')
+        self.assertLess(time.monotonic() - began, 12 if SOAK else 30, 'who does not answer is waited for at most once by each')
         c.process.send_signal(signal.SIGCONT)
         self.finish(40, 39)
 

@@ -90,10 +90,9 @@ class Insight(unittest.TestCase):
 
     def test_explain_counts_edges_and_tells_why_points_are_dropped(self):
         for m in self.both():
-            nodes = wait_for('a window to be full', lambda m=m: self.explained(m))
+            nodes = wait_for('a full window, and an error for each point that eval3 has dropped', lambda m=m: self.explained(m))
             self.assertEqual(nodes['where2']['dropped'][0]['why'], 'the condition was false')
             self.assertEqual(nodes['where2']['in'], nodes['where2']['out'] + nodes['where2']['dropped'][0]['count'])
-            self.assertEqual(nodes['eval3']['errors'][0]['count'], nodes['eval3']['in'] - nodes['eval3']['out'])
             self.assertIn('invalid math operator', nodes['eval3']['errors'][0]['error'])
             self.assertEqual(nodes['from1']['edges'], [{'to': 'where2', 'processed': nodes['where2']['in']}])
             # It shows the last point that has passed the node while it waited.
@@ -121,9 +120,11 @@ class Insight(unittest.TestCase):
         return answer if answer.get('why', {}).get('level') == 'CRITICAL' and 'ranges' in answer['nodes'][4] else None
 
     def explained(self, m):
+        """The server reads the errors before the counters, so they differ if a point has passed in between."""
         answer = m.get('/explain/busy')
         nodes = {n['node']: n for n in answer['nodes']}
-        return nodes if nodes['mean5']['out'] else None
+        node = nodes['eval3']
+        return nodes['mean5']['out'] and [e['count'] for e in node['errors']] == [node['in'] - node['out']] and nodes
 
     def test_what_cannot_be_shown_is_said(self):
         a = self.both()[0]

@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, free_ports, soak_only, wait_for  # noqa: E402
+from cluster import SOAK, Cluster, Sink, free_ports, soak_only, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 and pathlib.Path(sys.argv[2]).is_dir() else BUILD
@@ -61,10 +61,12 @@ class OnCall(unittest.TestCase):
     def test_steps_acknowledgements_and_the_end(self):
         self.begin(('serverA', 'serverB'), BUILD, [{'notify': 'on-call'}, {'notify': 'next', 'after': '4s'}, {'notify': ['eva'], 'after': '60s'}])
         self.assertIn('ann', self.a.client('kapacitor', 'oncall', 'list')[1])
+        written = time.time()
         self.write('a', 99)
         wait_for('the person on call', lambda: self.levels('ann') == ['CRITICAL'])
-        self.assertEqual(self.levels('ben'), [])
         wait_for('the next one', lambda: self.levels('ben') == ['CRITICAL'])
+        self.assertGreater(self.pagers['ben'].all()[0].at - written, 3)
+        wait_delivered(self.cluster.members)
         _, why = self.cluster.members[1].client('kapacitor', 'alerts', 'why', 't/a')
         self.assertRegex(why, r'ann/post +oncall +sent')
         self.assertRegex(why, "eva/post +oncall +not sent +it is not this contact's turn")
@@ -162,7 +164,7 @@ class OnCall(unittest.TestCase):
         self.write('a', 7)
         for member in self.cluster.members:
             wait_for('it is better', lambda m=member: self.listed(m)['a']['level'] == 'WARNING')
-            self.assertEqual(list(self.listed(member, '&state=free')), ['a'])
+            wait_for('it is free', lambda m=member: list(self.listed(m, '&state=free')) == ['a'])
         self.a.post('/alerts/take', {'alerts': [{'topic': 't', 'id': 'a'}], 'by': 'ann', 'if-free': True})
         self.assertEqual(self.listed()['a']['by']['name'], 'ann')
 
@@ -351,7 +353,7 @@ class OnCall(unittest.TestCase):
         for person in 'ann', 'eva':
             for host in hosts:
                 first, *again = [d for d in self.pagers[person].all() if d.event['id'] == host] or [None]
-                in_progress = again and any(first.member == name and abs(first.at - at) < 1 for name, at in kills)
+                in_progress = again and any(first.member == name and abs(first.at - at) < (1 if SOAK else 3) for name, at in kills)
                 self.assertLessEqual(len(again), bool(in_progress), (person, host, [(d.member, d.at) for d in (first, *again) if d], kills))
 
 

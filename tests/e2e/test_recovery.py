@@ -933,7 +933,7 @@ class Recovery(unittest.TestCase):
         a, _ = self.make(COUNT, build=RELEASE)  # with sanitizers a cluster is slower than the limit
         lines = 'other v=1\n' * 500000
         wait_for('points are left out', lambda: a.write(lines, 'unread', 'r') or a.stats('kapacitor_input_log')['points_left_out'], 60)
-        self.assertGreater(a.stats('kapacitor_handover')['points_not_journaled'], 0)
+        wait_for('they are counted', lambda: a.stats('kapacitor_handover')['points_not_journaled'])
         for member in self.members:  # not write(), which would read the large log
             member.write('\n'.join(f'm v=1 {t}' for t in range(1, 11)), 'd', 'r', 's')
         self.expect_count(10)

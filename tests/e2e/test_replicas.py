@@ -390,6 +390,7 @@ class Replicas(unittest.TestCase):
         second.write(f'{lines}\nm,host=h v=0 {START + 101}', precision='s')
         self.sent(1)
         for member in self.members:
+            wait_for('its output has the marker', lambda m=member: 'marker1' in str(m.get('/tasks/t/out')))
             series, = (s for s in member.get('/tasks/t/out')['series'] if s['tags']['host'] == 'h')
             self.assertEqual(series['values'][0][series['columns'].index('n')], 12)
 

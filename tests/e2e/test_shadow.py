@@ -126,16 +126,18 @@ class Shadow(unittest.TestCase):
     |log()
 ''', 'batch')
 
+        def list_done():
+            """The list has pending deliveries too, which have no answer yet."""
+            return [d for d in shadow.get('/alerts/deliveries?done=true&body=true')['deliveries'] if 'answer' in d]
+
         def both_alert():
             influx.write([f'cpu,host=a v=42 {int(time.time())}'])
-            return len(self.sink.all()) >= 2 and len(shadow.get('/alerts/deliveries?done=true')['deliveries']) >= 5
+            return len(self.sink.all()) >= 2 and len(list_done()) >= 5
         wait_for('both alert', both_alert)
         self.assertEqual({d.event['id'] for d in self.sink.all()}, {'a'})
         self.assertEqual(len(self.sink.all()), 2, 'production sends each once, the shadow nothing')
-        wait_for('each kind of handler is listed',
-                 lambda: {'post', 'exec', 'log'} <= {d['kind'] for d in shadow.get('/alerts/deliveries?done=true')['deliveries']})
-        done = shadow.get('/alerts/deliveries?done=true&body=true')['deliveries']
-        self.assertEqual({d['answer'] for d in done}, {'would have been sent: this server runs in shadow mode'})
+        wait_for('each kind of handler is listed', lambda: {'post', 'exec', 'log'} <= {d['kind'] for d in list_done()})
+        self.assertEqual({d['answer'] for d in list_done()}, {'would have been sent: this server runs in shadow mode'})
         wait_for('httpPost looks as if it had worked', lambda: '200' in shadow.request('GET', '/kapacitor/v1/tasks/all/out')[1])
         wait_for('the query is refused', lambda: 'not executed in shadow mode' in shadow.log.read_text())
         self.assertEqual((count.all(), list(other.iterdir())), ([], []))

@@ -134,7 +134,7 @@ class Writes(SharedServers):
             member.process.send_signal(signal.SIGINT)  # one signal after the other is no order to hurry
             member.kill(signal.SIGTERM)
             took = time.monotonic() - began
-            if took > (5 if SOAK else 15):  # a stop that waits cancels its requests after 20 s
+            if took > (5 if SOAK else 19):  # a stop that waits cancels its requests after 20 s
                 raise Failed(f'the server took {took:.1f} s to end while an InfluxDB hangs')
         finally:
             one.process.send_signal(signal.SIGCONT)

@@ -203,7 +203,7 @@ TEST_WITH(test_answered_writes_survive_a_kill, make_test_dir, drop_test_dir)
 
 static bool turns(struct kap_db *db, bool failing)
 {
-    for (int i = 0; i < 5000 && kap_db_failing(db) != failing; i++)
+    for (int i = 0; i < 20000 && kap_db_failing(db) != failing; i++)
         usleep(1000);
     return kap_db_failing(db) == failing;
 }

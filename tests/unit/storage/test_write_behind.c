@@ -140,7 +140,7 @@ TEST_WITH(test_the_database_follows_by_itself, make_test_dir, drop_test_dir)
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_behind *b = open_it(path);
     put(b, 7, "v", "");
-    for (int i = 0; i < 5000 && count(b, "SELECT count(*), '' FROM t") == 0; i++)
+    for (int i = 0; i < 20000 && count(b, "SELECT count(*), '' FROM t") == 0; i++)
         usleep(1000);
     assert_rows(b, "7=v;");
     kap_behind_close(b);
@@ -205,7 +205,7 @@ TEST_WITH(test_a_kill_costs_nothing_that_was_answered, make_test_dir, drop_test_
 
 static bool turns(struct kap_behind *b, bool failing)
 {
-    for (int i = 0; i < 5000 && kap_behind_failing(b) != failing; i++)
+    for (int i = 0; i < 20000 && kap_behind_failing(b) != failing; i++)
         usleep(1000);
     return kap_behind_failing(b) == failing;
 }

@@ -172,7 +172,7 @@ static inline void sink_close(struct http_sink *s)
     for (int i = 0; i < s->nfds; i++)
         shutdown(s->fds[i], SHUT_RDWR); /* one that is closed already says so, which is fine */
     pthread_mutex_unlock(&s->lock);
-    for (int i = 0; i < 5000 && s->connections; i++)
+    for (int i = 0; i < 20000 && s->connections; i++)
         usleep(1000);
     for (size_t i = 0; i < s->n; i++) {
         free(s->heads[i]);

@@ -3,6 +3,7 @@
 #include "alerts/notify/dispatch.h"
 #include "base/log.h"
 #include "http_sink.h"
+#include "soak.h"
 #include "test.h"
 
 #include <stdarg.h>
@@ -31,11 +32,15 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
 }
 
 static _Atomic int blocked;
+static _Atomic bool is_stuck; /* the attempts of handlers that have a wait do not end */
 
 static enum kap_verdict block(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                               struct kap_error *err)
 {
-    usleep((useconds_t)((const struct options *)options)->wait_ms * 1000);
+    const struct options *o = options;
+    usleep((useconds_t)o->wait_ms * 1000);
+    while (o->wait_ms && is_stuck)
+        usleep(1000);
     blocked++;
     return KAP_SENT;
 }
@@ -268,6 +273,7 @@ TEST(slow_handlers_do_not_delay_others)
     define(&r, "block", "block", 0, 300);
     define(&r, "quick", "block", 0, 0);
     blocked = 0;
+    is_stuck = true;
     for (uint64_t i = 0; i < 100; i++) {
         char id[16];
         snprintf(id, sizeof id, "%d", (int)i);
@@ -282,11 +288,11 @@ TEST(slow_handlers_do_not_delay_others)
         send_one(&r, "good", id, i);
         send_one(&r, "quick", id, i);
     }
-    assert_true(sink_wait(good, 100));
-    assert_true(wait_for(&blocked, 100));
-    assert_true(kap_clock_mono(&kap_clock_system) - began < 3 * KAP_S);
-    for (int i = 0; i < 5000 && r.retried < 20; i++)
-        usleep(1000);
+    const bool have_arrived = sink_wait(good, 100) && wait_for(&blocked, 100);
+    is_stuck = false;
+    assert_true(have_arrived);
+    assert_true(is_in_time(kap_clock_mono(&kap_clock_system) - began, 3 * KAP_S));
+    assert_true(wait_for(&r.retried, 20));
     int open = 0;
     kap_dispatch_each_stats(r.d, count_open, &open);
     assert_int_equal(open, 1);
@@ -491,7 +497,7 @@ TEST(rate_limit)
     assert_true(wait_for(&r.sent, 15));
     const int64_t took = kap_clock_mono(&kap_clock_system) - start;
     assert_true(took >= 450 * KAP_MS);
-    assert_true(took < 5 * KAP_S);
+    assert_true(is_in_time(took, 5 * KAP_S));
     rig_close(&r);
     sink_close(s);
 }
@@ -509,7 +515,7 @@ TEST(cancelled_deliveries_are_not_made)
     kap_dispatch_send(r.d, a, KAP_STR("h"), 0);
     kap_dispatch_send(r.d, b, KAP_STR("h"), 0);
     assert_true(wait_for(&r.retried, 1));
-    for (int i = 0; i < 1000 && !kap_dispatch_cancel(r.d, a, KAP_STR("h")); i++)
+    for (int i = 0; i < 20000 && !kap_dispatch_cancel(r.d, a, KAP_STR("h")); i++)
         usleep(1000);
     assert_false(kap_dispatch_cancel(r.d, a, KAP_STR("h")));
     s->status = 200;

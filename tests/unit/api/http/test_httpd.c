@@ -305,7 +305,7 @@ TEST(a_body_may_be_taken_in_pieces)
     answer_done(&a);
     const int fd = client_connect(port); /* and leaves in the middle */
     client_send(fd, KAP_STR("POST /kapacitor/v1/pieces HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\nhel"));
-    for (int i = 0; intakes == 0 && i < 5000; i++)
+    for (int i = 0; intakes == 0 && i < 20000; i++)
         usleep(1000);
     close(fd);
     for (int i = 0; intakes > 0 && i < 10000; i++)

@@ -30,7 +30,7 @@ static void copy_stats(void *ctx, const struct kap_udp_stats *s)
 static struct kap_udp_stats wait_for(struct kap_udp *u, int64_t points, int64_t failures)
 {
     struct kap_udp_stats s = { 0 };
-    for (int i = 0; i < 3000; i++) {
+    for (int i = 0; i < 20000; i++) {
         kap_udp_each(u, copy_stats, &s);
         if (s.points_tx == points && s.points_parse_fail == failures)
             return s;
