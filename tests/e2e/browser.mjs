@@ -105,7 +105,7 @@ const operations = {
   },
   // Not through the page, whose policy takes no foreign scripts.
   axe: async () => {
-    await page.evaluate(axe)
+    if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe)
     const { violations } = await page.evaluate(() => window.axe.run(document, { resultTypes: ['violations'] }))
     return violations.map((v) => `${v.id}: ${v.help}: ${v.nodes.slice(0, 3).map((n) => n.html.slice(0, 200)).join(' | ')}`)
   }

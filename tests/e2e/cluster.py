@@ -61,10 +61,11 @@ def relax_limit(seconds):
     return seconds if SOAK else max(seconds, 25)
 
 
-def wait_for(what, condition, seconds=15.0, every=0.05):
-    """Polls until the condition gives something true, which is returned. What a member does not know yet, it refuses."""
+def wait_for(what, condition, seconds=15.0, every=None):
+    """Polls until the condition gives something true, which is returned. What a member does not know yet, it refuses.
+    Without `every` the pauses grow, because most polls of a long wait are requests that find nothing."""
     seconds = relax_limit(seconds)
-    end = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         refused = ''
         try:
@@ -73,9 +74,10 @@ def wait_for(what, condition, seconds=15.0, every=0.05):
             found, refused = None, f' ({e})'
         if found:
             return found
-        if time.monotonic() > end:
+        waited = time.monotonic() - began
+        if waited > seconds:
             raise Failed(f'{what}: not within {seconds:g} s{refused}')
-        time.sleep(every)
+        time.sleep(min(0.05 + waited / 5, 0.25) if every is None else every)
 
 
 def self_signed(folder):
@@ -209,8 +211,8 @@ data_dir = "{self.folder}/data"
             raise Failed(f'GET {path} on {self.hostname}: {status} {body}')
         return json.loads(body)
 
-    def post(self, path, body):
-        status, answer = self.request('POST', '/kapacitor/v1' + path, body)
+    def post(self, path, body, **options):
+        status, answer = self.request('POST', '/kapacitor/v1' + path, body, **options)
         if status not in (200, 201, 204):
             raise Failed(f'POST {path} on {self.hostname}: {status} {answer}')
         return json.loads(answer) if answer.strip() else None
@@ -280,6 +282,7 @@ data_dir = "{self.folder}/data"
 
 class Cluster:
     """Members below one temporary folder, as a context manager that stops them and removes the folder."""
+    ends_by_kill = False  # saves the hand-overs and leak searches of the last stops, whose results are not read
 
     def __init__(self, build, names=('serverA', 'serverB', 'serverC'), config=''):
         self.build, self.folder = build, pathlib.Path(tempfile.mkdtemp(prefix='kapacitor-e2e-'))
@@ -296,7 +299,7 @@ class Cluster:
     def join(self):
         """Adds all members to the first one's cluster and waits until each sees all alive."""
         for other in self.members[1:]:
-            self.members[0].client('kapacitor-ctl', 'member', 'add', other.rpc_address)
+            self.members[0].post('/cluster/members', {'rpc-address': other.rpc_address}, timeout=60)
         self.wait_alive()
         return self
 
@@ -311,6 +314,8 @@ class Cluster:
             for member in self.members:
                 print(f'--- {member.hostname}\n{member.tail()}', flush=True)
         for member in self.members:
+            if self.ends_by_kill and member.process:
+                member.kill()
             member.stop()
         shutil.rmtree(self.folder, ignore_errors=True)
 

@@ -20,6 +20,8 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import NoReturn
 
+import cluster
+
 HERE = pathlib.Path(__file__).resolve().parent
 TESTS_PER_PART = 4
 
@@ -85,6 +87,7 @@ def run_part(debug: str, release: str, name: str) -> None:
     file = str(HERE / f'test_{stem}.py')
     sys.argv = [file, debug, release]
     unittest.main = main
+    cluster.Cluster.ends_by_kill = not cluster.SOAK
     runpy.run_path(file, run_name='__main__')
 
 

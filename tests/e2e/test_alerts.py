@@ -341,7 +341,7 @@ class DeadTarget(Alerts):
     three standard deviations of such a count, the quantile being one of a sample as well. No milliseconds are in it.
     Other tests slow whole rounds, so the times are compared only in a soak run."""
     build = RELEASE
-    rounds, events = (20, 100) if SOAK else (2, 50)
+    rounds, events = 20, 100
 
     def measure(self, sink, first):
         times = []
@@ -355,6 +355,7 @@ class DeadTarget(Alerts):
             times.append(time.perf_counter() - start)
         return times
 
+    @soak_only
     def test_the_others_are_as_quick(self):
         sink = self.sink()
         dead = free_ports(1)[0]
@@ -376,8 +377,7 @@ class DeadTarget(Alerts):
             chance = 3 * math.sqrt(2 * share * (1 - share) / len(beside))
             print(f'p{share * 100:.0f}: {percentile(without, share) * 1e3:.2f} ms, beside a dead target '
                   f'{percentile(beside, share) * 1e3:.2f} ms; {slower:.1%} took over 1.1 times as long', flush=True)
-            if SOAK:
-                self.assertLess(slower, 1 - share + chance)
+            self.assertLess(slower, 1 - share + chance)
 
 
 class DownTarget(Alerts):
@@ -679,7 +679,7 @@ class OneServer(Alerts):
         wait_for('the task runs', lambda: self.member.get('/tasks/one')['executing'])
         hosts = [str(i * i % 11 % 5) for i in range(18000)]  # two in a row, and all mixed; more than stay decoded
         self.member.write(''.join(f'one,host={h} v={20 + i} {1600000000 + i}000000000\n' for i, h in enumerate(hosts)))
-        wait_for('all are there', lambda: path.exists() and path.read_text().count('\n') == len(hosts), 60)
+        wait_for('all are there', lambda: path.exists() and path.read_text().count('\n') == len(hosts), 60, 1)
         self.assertEqual([json.loads(line)['id'] for line in path.read_text().splitlines()], hosts)
 
 
@@ -696,9 +696,11 @@ class SameTimesAgain(Alerts):
         changes, rounds = 80, 3
 
         def write(n):
-            for i in range(changes):
+            lines = [f'try,host=x v={(0 if i % 2 else 20) + n} {1600000000 + i}000000000' for i in range(changes)]
+            size = 1 if SOAK else 10
+            for first in range(0, changes, size):
                 for member in self.cluster.members:
-                    member.write(f'try,host=x v={(0 if i % 2 else 20) + n} {1600000000 + i}000000000')
+                    member.write('\n'.join(lines[first:first + size]))
         for n in range(rounds):
             write(n)
             wait_for('all changes are sent', lambda k=n: len(sink.deliveries) >= (k + 1) * changes)

@@ -42,6 +42,7 @@ class Clocks(unittest.TestCase):
 
     def go_through(self, names):
         self.cluster = Cluster(BUILD, names)
+        self.cluster.ends_by_kill = False  # libfaketime would leave its files in /dev/shm
         self.addCleanup(self.cluster.__exit__, None, None, None)
         a, b = self.cluster.start().join().members[:2]
         self.assertEqual(self.edit(a, 'first'), '')
@@ -120,6 +121,7 @@ class Jumps(unittest.TestCase):
 
     def begin(self, config, console=False):
         self.cluster = Cluster(BUILD, ('serverA',), config)
+        self.cluster.ends_by_kill = False  # libfaketime would leave its files in /dev/shm
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.member = self.cluster.members[0]
         if console:

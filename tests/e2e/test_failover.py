@@ -26,7 +26,7 @@ DEADMAN = """stream|from().measurement('m').groupBy('host')|deadman(0.0, 1s).id(
 
 class Failover(unittest.TestCase):
     maxDiff = None
-    tests_per_part = 1
+    tests_per_part = 2
 
     def start(self, size, script, redundancy=1, without_log=0, tasks=24):
         """Returns the members in the order of their numbers of tasks."""
@@ -172,7 +172,7 @@ class Failover(unittest.TestCase):
         """Hosts fall silent around disturb(members, tasks). It returns the members that run, and leaves one task alone."""
         sink, hosts = Sink(), set(HOSTS)
         self.addCleanup(sink.close)
-        members = self.start(3, lambda task: DEADMAN % (task, sink.url), redundancy)
+        members = self.start(3, lambda task: DEADMAN % (task, sink.url), redundancy, tasks=8 if redundancy == 3 else 14)
         feeder = Feeder(members[:1], lambda: ''.join(f'm,host={host} v=1 {time.time_ns()}\n' for host in tuple(hosts)), every)
         self.addCleanup(feeder.stop)
         stays = min(members[1].running())

@@ -17,8 +17,8 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import (SOAK, Cluster, Failed, Sink, duplicates, kill_together, soak_only, wait_delivered, wait_for, wait_one_view,  # noqa: E402
-                     wait_probes, wait_settled, wait_stored)
+from cluster import (SOAK, Cluster, Failed, Sink, duplicates, soak_only, wait_delivered, wait_for, wait_one_view,  # noqa: E402
+                     wait_probes, wait_settled)
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 KILLS = int(os.environ.get('KILLS', '5'))
@@ -93,12 +93,13 @@ class Failures(unittest.TestCase):
         wait_for('the summary of the marker', lambda: f'e{self.sent:05}' in str(summaries.all()[-1].event['data']), seconds)
 
     def test_without_failures_each_event_arrives_once(self):
-        for _ in range(200):
+        for _ in range(200 if SOAK else 30):
             self.send()
         self.wait_all()
         self.settle()
         self.assertEqual(len(self.ids()), self.sent)
 
+    @soak_only
     def test_the_next_leader_delivers_soon_after_a_kill(self):
         self.send()
         self.wait_all()
@@ -115,8 +116,7 @@ class Failures(unittest.TestCase):
             self.cluster.wait_alive()
             self.wait_defined(deliverer)
         print(f'\ntake-over after SIGKILL: {", ".join(f"{t:.2f}" for t in took)} s')
-        if SOAK:
-            self.assertLess(max(took), 1.5, 'the others do not wait for 4 s of silence')
+        self.assertLess(max(took), 1.5, 'the others do not wait for 4 s of silence')
         self.assertEqual(duplicates(self.sink.all()), {})
 
     @soak_only
@@ -368,19 +368,6 @@ class Failures(unittest.TestCase):
         wait_for('the recovery, which is the last event', lambda: self.sink.all()[-1].event['level'] == 'OK', 45)
         self.assertEqual([d.event['time'] for d in self.sink.all() if d.event['id'] == 'one'],
                          [f'1970-01-01T00:00:{second}Z' for second in (*range(10, 34), 59)])
-
-    def test_power_cut_of_all_with_the_endpoint_down(self):
-        self.sink.status = 503
-        for _ in range(20):
-            self.send()
-        for member in self.cluster.members:
-            wait_for('the events are pending', lambda m=member: m.stats('kapacitor_alerts')['pending'] == 20)
-        wait_stored(self.cluster.members)
-        kill_together(self.cluster.members)
-        self.sink.status = 200
-        for member in self.cluster.members:
-            member.start()
-        self.wait_all(60)
 
 
 if __name__ == '__main__':

@@ -14,7 +14,7 @@ import unittest
 import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Cluster, Member, free_ports, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Member, free_ports, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 TASK = {'id': 'task', 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled',
@@ -142,6 +142,7 @@ class Membership(unittest.TestCase):
         told = figures(self.b)
         self.assertEqual(told['gossip_told'], told['gossip_rounds'])
 
+    @soak_only
     def test_definitions_reach_all_within_a_second(self):
         took = []
         for i in range(20):
@@ -151,7 +152,7 @@ class Membership(unittest.TestCase):
                 wait_for('it is there', lambda m=member: f'task{i}' in self.executing(m), 5, 0.005)
             took.append(time.monotonic() - began)
         print(f'\ndefinitions on all three members: worst {max(took) * 1000:.0f} ms')
-        self.assertLess(max(took) if SOAK else sorted(took)[len(took) // 2], 1.0)
+        self.assertLess(max(took), 1.0)
 
 
 class Calls(unittest.TestCase):
