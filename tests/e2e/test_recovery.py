@@ -735,6 +735,7 @@ class Recovery(unittest.TestCase):
         wait_one_view(self.members)
         self.write(['m,host=a v=1 1', 'm,host=a v=0 2', 'm,host=a v=1 3'])
         wait_for('both are pending', lambda: all(m.stats('kapacitor_alerts')['pending'] == 2 for m in self.members))
+        wait_one_view(self.members)
         next(m for m in self.members if m.stats('kapacitor_alerts')['leads']).kill()
         sink.status = 200
         last = wait_for('the second event', lambda: next((d.event for d in sink.all() if d.event['time'].endswith(':03Z')), None), 30)

@@ -384,7 +384,8 @@ class Replicas(unittest.TestCase):
         first.stop()
         second.write(f'm,host=h v=0 {START + 100}', precision='s')
         second.stop()
-        self.cluster.start()
+        second.start()  # A member that starts much earlier would lead.
+        first.start()
         self.await_tasks()
         self.assertTrue(second.stats('kapacitor_alerts')['leads'])
         second.write(f'{lines}\nm,host=h v=0 {START + 101}', precision='s')
