@@ -48,9 +48,9 @@ class Cost(unittest.TestCase):
 
     def feed(self, seconds, hosts=50):
         """A point a second for each host."""
-        for _ in range(seconds):
-            self.second += 1
-            self.member.write('\n'.join(f'm,host=h{i} v={i}.25 {self.second}' for i in range(hosts)), 'db', 'rp', 's')
+        times = range(self.second + 1, self.second + seconds + 1)
+        self.second += seconds
+        self.member.write('\n'.join(f'm,host=h{i} v={i}.25 {at}' for at in times for i in range(hosts)), 'db', 'rp', 's')
 
     def metrics(self, task):
         """The task's figures and those of its nodes, by name of the metric."""
@@ -81,10 +81,10 @@ class Cost(unittest.TestCase):
 
     def test_a_task_that_holds_too_much_is_ended_alone(self):
         def ended():  # it is started again after a pause, so the error is read with the same request that sees the end
-            self.feed(10)  # These writes must take less time than the first pause, which is a second.
+            self.feed(50)
             shown = '' if self.member.get('/tasks/dear')['executing'] else self.client('show', 'dear')
             return 'Executing: false' in shown and 'Error: \n' not in shown and shown
-        shown = wait_for('the task to be ended', ended, 60, 0)
+        shown = wait_for('the task to be ended', ended, 60, 0.05)
         self.assertRegex(shown, r'Error: window2: the task holds 1\d{6} bytes, which is more than its memory budget of 1000000\n')
         wait_for('it is logged', lambda: 'msg="task failed"' in self.member.log.read_text())
         self.feed(1)
