@@ -170,9 +170,11 @@ TEST(no_idle_connection_is_used_after_a_time_out)
 static sem_t lookup_began;
 static atomic_bool lookup_ended;
 
-/* In place of the C library's: the name servers are silent. The other tests look up no name. */
+/* In place of the C library's: the name servers are silent about one name, and know no other. */
 int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **ret)
 {
+    if (strcmp(name, "silent.invalid") != 0)
+        return EAI_NONAME;
     sem_post(&lookup_began);
     sleep(20);
     lookup_ended = true;
