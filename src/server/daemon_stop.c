@@ -100,6 +100,7 @@ static int64_t stop_in_order(void *arg)
     kap_daemon_stop_step(d, "the audit and calls of other members");
     kap_records_stop(d->records);
     kap_peers_stop(d->peers);
+    kap_handover_end_giving(d->handover);
     kap_daemon_stop_step(d, "deliveries in progress");
     kap_loop_post(d->loop, drain, d);
     return KAP_TIMER_IDLE;

@@ -7,6 +7,7 @@ usage: test_placement.py DEBUG_BUILD [RELEASE_BUILD]
 import json
 import pathlib
 import random
+import re
 import signal
 import sys
 import threading
@@ -314,6 +315,38 @@ class Placement(unittest.TestCase):
         for member in (b, self.steady):
             member.write(lines(90, 180), precision='s')
         self.check_equal((b,))
+
+
+class LargeState(unittest.TestCase):
+    def test_a_state_of_300_megabytes_moves_while_points_arrive(self):
+        """Each of six windows has a copy of the texts. A damaged text is not counted."""
+        text, windows, points = 'x' * 50000, range(6), 1000
+        script = f"var text = '{text}'\nvar all = stream|from().measurement('m').groupBy('g')\n" + '\n'.join(
+            f"""all|window().period({n + 1}h).every(1h)|where(lambda: "s" == text)|count('s')|httpOut('w{n}')"""
+            for n in windows)
+        with Cluster(FAST, ('serverA', 'serverB'), CONFIG.format(interval='1h') + '[input]\nsize = "0"\n') as cluster:
+            a, b = cluster.start().members
+            a.post('/tasks', {'id': 't', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled', 'script': script})
+
+            def write(first, last, start_ms=1700000000000):
+                a.write('\n'.join(f'm,g={n % 50} s="{text}" {start_ms + n}' for n in range(first, last)), precision='ms')
+
+            def write_until_moved():
+                nonlocal points
+                write(points, points + 1)
+                points += 1
+                return re.search(r'task continues here with its state.* bytes=(\d+)', b.log.read_text())
+
+            def count(member, window):
+                return sum(series['values'][0][1] for series in member.get(f'/tasks/t/w{window}')['series'] or [])
+            for first in range(0, points, 100):
+                write(first, first + 100)
+            cluster.join()
+            self.assertGreater(int(wait_for('the state moves', write_until_moved, 120, 0.5)[1]), 300e6)
+            wait_for('the task runs', b.running, 30)
+            write(0, 50, 1700003600000)
+            wait_for('the windows have each point once', lambda: all(count(b, n) == points for n in windows), 30)
+            kill_together(cluster.members)  # A stop would write the checkpoints.
 
 
 class Alerts(unittest.TestCase):

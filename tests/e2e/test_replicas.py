@@ -187,8 +187,8 @@ class Replicas(unittest.TestCase):
         taker.start()
         time.sleep(waited_s)
         self.assertEqual(taker.running(), set())
-        failed = taker.stats('kapacitor_handover')['failed']
-        wait_for('a transfer fails, after which the member asks who runs the task', lambda: taker.stats('kapacitor_handover')['failed'] > failed)
+        waits = taker.log.read_text().count('state transfer waits')
+        wait_for('a round ends, after which the member asks who runs the task', lambda: taker.log.read_text().count('state transfer waits') > waits)
         donor.process.send_signal(signal.SIGSTOP)
         time.sleep(3.3)
         donor.process.send_signal(signal.SIGCONT)

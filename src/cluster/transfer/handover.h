@@ -9,7 +9,7 @@
  * longer placed here continues until its new members have it.
  *
  * Threads: one of its own does everything that waits; functions as they say. Ownership: owned by the daemon.
- * Limits: bytes held back, bytes of a state. */
+ * Limits: bytes held back. */
 #ifndef KAP_CLUSTER_TRANSFER_HANDOVER_H
 #define KAP_CLUSTER_TRANSFER_HANDOVER_H
 
@@ -73,6 +73,8 @@ int64_t kap_handover_logged_position(const struct kap_handover *h);
 enum kap_status kap_handover_start(struct kap_handover *h, struct kap_error *err);
 /* Nothing moves any more. Any thread but the loop's, while the loop runs. */
 void kap_handover_stop(struct kap_handover *h);
+/* After kap_peers_stop(), while the loop runs: waits until no state is copied for another member. */
+void kap_handover_end_giving(struct kap_handover *h);
 /* After the states of tasks were saved: notes whether other members continue. */
 void kap_handover_keep(struct kap_handover *h);
 void kap_handover_free(struct kap_handover *h); /* NULL is fine */

@@ -7,6 +7,8 @@
 #include "base/mem.h"
 #include "net/rpc/wire.h"
 
+enum { SLOW_DISK_BYTES_A_SECOND = 16 << 20 };
+
 /* Members that were apart have logged the points of that time in different orders. Their logs agree again after the merge. So
  * a state from before the merge has no position in the other log, and a later one has all points up to the merge. */
 bool handover_place_copy(struct kap_saved_task *copy, int64_t merged_ns)
@@ -39,7 +41,10 @@ static enum kap_status send_piece(struct kap_handover *h, const char *to, Kap__R
     struct kap_error err;
     call.kind = KAP__RPC__PEER_CALL__KIND__KEEP;
     call.piece = piece;
-    KAP_TRY(kap_peers_call(h->opts.peers, to, &call, HANDOVER_CALL_NS, &answer, &err));
+    const bool is_last = piece->offset + piece->data.len ==
+                         piece->size; /* Its answer waits until the file is synced. */
+    const int64_t storing_ns = is_last ? (int64_t)(piece->size / SLOW_DISK_BYTES_A_SECOND) * KAP_S : 0;
+    KAP_TRY(kap_peers_call(h->opts.peers, to, &call, HANDOVER_CALL_NS + storing_ns, &answer, &err));
     kap__rpc__peer_answer__free_unpacked(answer, NULL);
     return KAP_OK;
 }
@@ -85,7 +90,7 @@ void kap_handover_saved(struct kap_handover *h, const struct kap_saved_task *tas
 {
     const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
     const char *first = kap_placement_first(&p, task->id);
-    if (!first || task->state.n > HANDOVER_STATE_BYTES || !kap_cluster_is_self(h->opts.cluster, kap_str(first)))
+    if (!first || !kap_cluster_is_self(h->opts.cluster, kap_str(first)))
         return;
     uint32_t keepers[KAP_MEMBERS_MAX];
     for (size_t i = 0, n = kap_placement_keepers(&p, task->id, keepers); i < n; i++)
@@ -102,8 +107,7 @@ static enum kap_status add_piece(struct kap_handover *h, struct kap_str from, co
     struct transfer *t = handover_transfer_find(h->incoming, from, piece->transfer);
     if (!t && piece->offset == 0)
         t = handover_transfer_new(&h->incoming, piece->transfer, from, kap_pb_str(piece->task->id));
-    if (!t || piece->offset != t->bytes.n || piece->size > HANDOVER_STATE_BYTES ||
-        piece->offset + piece->data.len > piece->size)
+    if (!t || piece->offset != t->bytes.n || piece->offset + piece->data.len > piece->size)
         return kap_fail(err, KAP_EINVAL, "a piece of a checkpoint does not follow the one before");
     kap_buf_add(&t->bytes, kap_pb_str(piece->data));
     t->until_ns = handover_now(h) + HANDOVER_TRANSFER_NS;

@@ -1,7 +1,11 @@
-/* The sending side: answers which tasks are here, and sends their states. */
+/* The sending side: answers which tasks are here, and sends their states.
+ *
+ * A job copies a state part by part, as for a checkpoint, and the other member fetches the pieces meanwhile. So no call lasts as
+ * long as the copy. The job does not wait for that member, as the checkpoints of all tasks would wait too. */
 #include "cluster/transfer/handover_impl.h"
 
 #include "base/mem.h"
+#include "base/pool.h"
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
@@ -11,6 +15,9 @@ void handover_transfer_free(struct transfer *t)
 {
     if (!t)
         return;
+    for (size_t i = t->nsent; i < t->npieces; i++)
+        kap_buf_done(&t->pieces[i]);
+    kap_free(t->pieces);
     kap_buf_done(&t->bytes);
     kap_free(t->id);
     kap_free(t);
@@ -24,7 +31,9 @@ void handover_give_expire(struct kap_handover *h, bool all)
     for (size_t i = 0; i < KAP_COUNT(lists); i++) {
         for (struct transfer **at = lists[i]; *at;) {
             struct transfer *t = *at;
-            if (!all && t->until_ns > now) {
+            if (all || t->until_ns <= now)
+                t->until_ns = 0;
+            if (t->until_ns || t->is_growing) {
                 at = &t->next;
                 continue;
             }
@@ -33,6 +42,18 @@ void handover_give_expire(struct kap_handover *h, bool all)
         }
     }
     kap_unlock(&h->lock);
+}
+
+void kap_handover_end_giving(struct kap_handover *h)
+{
+    for (bool some_grow = true; some_grow;) {
+        handover_give_expire(h, true);
+        kap_lock(&h->lock);
+        some_grow = h->outgoing != NULL;
+        if (some_grow && h->outgoing->is_growing)
+            kap_cond_wait(&h->woken, &h->lock);
+        kap_unlock(&h->lock);
+    }
 }
 
 /* --- WHO --- */
@@ -105,30 +126,83 @@ struct transfer *handover_transfer_new(struct transfer **list, uint64_t number, 
     t->number = number;
     t->id = kap_strndup(id.p, id.n);
     memcpy(t->peer, peer.p, KAP_MIN(peer.n, (size_t)KAP_UUID_LEN));
-    t->bytes.max = HANDOVER_STATE_BYTES;
     t->next = *list;
     *list = t;
     return t;
 }
 
-static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to, struct kap_str id,
-                                      struct kap_buf *bytes, struct transfer_head head, uint64_t *number,
-                                      struct kap_error *err)
+struct giving { /* of the thread that adds the pieces of a transfer */
+    struct kap_handover *h;
+    struct transfer *transfer;
+    bool wants_read;
+};
+
+/* Under the lock. A member takes one state at a time, so it has given up the earlier ones. False: one of them is still being copied,
+ * as its task lags. Further jobs would only pile up behind that one. */
+static bool give_up_states(struct kap_handover *h, struct kap_str peer)
 {
-    if (bytes->failed)
-        return kap_fail(err, KAP_ELIMIT, "the state of task %.*s is too large to be handed over", KAP_STR_ARG(id));
+    bool have_ended = true;
+    for (struct transfer *t = h->outgoing; t; t = t->next) {
+        if (!t->id[0] || !kap_str_is(peer, t->peer))
+            continue;
+        t->until_ns = 0;
+        have_ended &= !t->is_growing;
+    }
+    return have_ended;
+}
+
+/* `id`: of the task; "" for the input. end_pieces() must follow. NULL: this member is too busy. */
+static struct transfer *begin_pieces(struct kap_handover *h, struct kap_str to, struct kap_str id,
+                                     struct kap_error *err)
+{
     kap_lock(&h->lock);
-    struct transfer *t = handover_transfer_new(&h->outgoing, ++h->last_transfer, to, id);
+    const bool lags = id.n > 0 && !give_up_states(h, to);
+    struct transfer *t = lags ? NULL : handover_transfer_new(&h->outgoing, ++h->last_transfer, to, id);
     if (t) {
-        t->head = head;
         t->until_ns = handover_now(h) + HANDOVER_TRANSFER_NS;
-        kap_buf_done(&t->bytes);
-        t->bytes = *bytes;
-        *bytes = (struct kap_buf){ 0 };
-        *number = t->number;
+        t->is_growing = true;
     }
     kap_unlock(&h->lock);
-    return t ? KAP_OK : kap_fail(err, KAP_ELIMIT, "too many tasks are handed over at a time");
+    if (lags)
+        (void)handover_pass(h, KAP_S); /* The caller logs each failure, and asks again at once. */
+    if (!t)
+        (void)kap_fail(err, KAP_ELIMIT,
+                       lags ? "a task of that member lags behind its input"
+                            : "too many tasks are handed over at a time");
+    return t;
+}
+
+/* False: the transfer was given up. */
+static bool add_pieces(void *giving, struct kap_str bytes)
+{
+    const struct giving *g = giving;
+    struct transfer *t = g->transfer;
+    bool is_wanted = true;
+    for (size_t at = 0, n; at < bytes.n && is_wanted; at += n) {
+        kap_lock(&g->h->lock);
+        if (t->nsent == t->npieces || t->pieces[t->npieces - 1].n == HANDOVER_PIECE_BYTES) {
+            KAP_GROW(t->pieces, t->pieces_cap, t->npieces + 1);
+            t->pieces[t->npieces++] = (struct kap_buf){ 0 };
+            pthread_cond_broadcast(&g->h->woken);
+        }
+        struct kap_buf *piece = &t->pieces[t->npieces - 1];
+        n = KAP_MIN(bytes.n - at, HANDOVER_PIECE_BYTES - piece->n);
+        kap_buf_addn(piece, bytes.p + at, n);
+        t->size += n;
+        is_wanted = t->until_ns != 0;
+        kap_unlock(&g->h->lock);
+    }
+    return is_wanted;
+}
+
+/* Another thread may free the transfer afterwards. */
+static void end_pieces(const struct giving *g, enum kap_status status)
+{
+    kap_lock(&g->h->lock);
+    g->transfer->status = status;
+    g->transfer->is_growing = false;
+    pthread_cond_broadcast(&g->h->woken);
+    kap_unlock(&g->h->lock);
 }
 
 /* Positions mean the same only within a view. */
@@ -139,58 +213,127 @@ static enum kap_status check_step(struct kap_handover *h, struct kap_str with, s
                : kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
 }
 
-/* The state of a task that lags is copied only when its worker has caught up, and the caller may have given up by then. Its further
- * calls must not occupy all threads: the other members would get no answer, and would begin the task with an old state. */
-static enum kap_status copy_state(struct kap_handover *h, struct kap_str to, struct kap_str id, struct kap_buf *state,
-                                  struct transfer_head *head, struct kap_error *err)
+/* Returns the number of bytes. */
+static size_t add_read_keys(struct giving *g)
 {
-    kap_lock(&h->lock);
-    struct transfer *t = handover_transfer_find(h->copying, to, 0) ? NULL
-                                                                   : handover_transfer_new(&h->copying, 0, to, id);
-    kap_unlock(&h->lock);
-    if (!t) {
-        (void)handover_pass(h, KAP_S); /* The caller logs each failure, and asks again at once. */
-        return kap_fail(err, KAP_ELIMIT, "a task of that member lags behind its input");
-    }
-    const enum kap_status st = kap_engine_take(h->opts.engine, id, state, &head->at, &head->queried_ns, err);
-    kap_lock(&h->lock);
-    handover_transfer_unlink(&h->copying, t);
-    kap_unlock(&h->lock);
-    handover_transfer_free(t);
-    return st;
+    KAP_AUTO_BUF struct kap_buf keys = { 0 };
+    struct kap_point_set *read = kap_engine_take_read(g->h->opts.engine, kap_str(g->transfer->id));
+    if (read && kap_point_set_len(read) <= READ_KEYS_MAX)
+        kap_point_set_write(read, &keys);
+    kap_point_set_unref(read);
+    (void)add_pieces(g, kap_buf_str(&keys));
+    return keys.n;
+}
+
+static enum kap_status copy_state(struct giving *g, struct transfer_head *head, struct kap_error *err)
+{
+    struct kap_handover *h = g->h;
+    const struct kap_str id = kap_str(g->transfer->id);
+    const struct kap_save_sink sink = {
+        .part = add_pieces, .ctx = g, .ret_position_ns = &head->queried_ns, .ret_at = &head->at
+    };
+    const int64_t merged_ns = h->opts.feed.merged_position(h->opts.feed.ctx);
+    /* The worker may not have been sent the latest entries, as it has no task for them. */
+    const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
+    KAP_TRY(kap_engine_take_parts(h->opts.engine, id, sink, err));
+    head->at.position_ns = KAP_MAX(head->at.position_ns, position_ns);
+    /* The next outputs of the task come from the other member, and must not overtake these. */
+    if (!h->opts.await_events(h->opts.ctx) || !h->opts.feed.await_looped(h->opts.feed.ctx))
+        return kap_fail(err, KAP_ETIMEOUT, "the leader has not confirmed the alerts and looped points of this member");
+    KAP_TRY(check_step(h, kap_str(g->transfer->peer), err));
+    if (h->opts.feed.merged_position(h->opts.feed.ctx) != merged_ns)
+        return kap_fail(err, KAP_ESTATE, "this member has joined another view meanwhile");
+    head->read_bytes = g->wants_read ? add_read_keys(g) : 0;
+    h->opts.gave_state(h->opts.ctx, id);
+    return KAP_OK;
+}
+
+static void run_copy(void *giving)
+{
+    KAP_AUTO_FREE struct giving *g = giving;
+    end_pieces(g, copy_state(g, &g->transfer->head, &g->transfer->err));
 }
 
 static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
                                     uint64_t *number, struct kap_error *err)
 {
     const struct kap_str id = kap_pb_str(asked->task->id);
-    KAP_AUTO_BUF struct kap_buf state = { .max = HANDOVER_STATE_BYTES };
-    /* The worker may not have been sent the latest entries, as it has no task for them. */
-    const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
-    struct transfer_head head = { 0 };
     if (presence_for(h, asked->task).presence < KAP_TASK_PRESENT)
         return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
-    KAP_TRY(copy_state(h, to, id, &state, &head, err));
-    head.at.position_ns = KAP_MAX(head.at.position_ns, position_ns);
-    /* The next outputs of the task come from the other member, and must not overtake these. */
-    if (!h->opts.await_events(h->opts.ctx) || !h->opts.feed.await_looped(h->opts.feed.ctx))
-        return kap_fail(err, KAP_ETIMEOUT, "the leader has not confirmed the alerts and looped points of this member");
-    KAP_TRY(check_step(h, to, err));
-    const size_t state_bytes = state.n;
-    struct kap_point_set *read = asked->wants_read ? kap_engine_take_read(h->opts.engine, id) : NULL;
-    if (read && kap_point_set_len(read) <= READ_KEYS_MAX)
-        kap_point_set_write(read, &state);
-    kap_point_set_unref(read);
-    head.read_bytes = state.n - state_bytes;
-    return transfer_begin(h, to, id, &state, head, number, err);
+    struct transfer *t = begin_pieces(h, to, id, err);
+    if (!t)
+        return KAP_ELIMIT;
+    *number = t->number;
+    struct giving *g = KAP_NEW(struct giving);
+    *g = (struct giving){ h, t, asked->wants_read };
+    if (!kap_run_in_background("state copy", run_copy, g))
+        run_copy(g);
+    return KAP_OK;
 }
 
 static enum kap_status begin_points(struct kap_handover *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
                                     uint64_t *number, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf points = { .max = HANDOVER_STATE_BYTES };
+    KAP_AUTO_BUF struct kap_buf points = { 0 };
     KAP_TRY(h->opts.feed.give(h->opts.feed.ctx, to, kap_pb_str(asked->data), &points, err));
-    return transfer_begin(h, to, KAP_STR(""), &points, (struct transfer_head){ 0 }, number, err);
+    struct giving g = { h, begin_pieces(h, to, KAP_STR(""), err) };
+    if (!g.transfer)
+        return KAP_ELIMIT;
+    *number = g.transfer->number;
+    (void)add_pieces(&g, kap_buf_str(&points));
+    end_pieces(&g, KAP_OK);
+    return KAP_OK;
+}
+
+/* Under the lock, as are the next two. Waits for a full piece or the last one, but answers in time. NULL: the transfer is gone. */
+static struct transfer *await_piece(struct kap_handover *h, struct kap_str to, uint64_t number)
+{
+    for (const int64_t until_ns = handover_now(h) + HANDOVER_CALL_NS / 2;;) {
+        struct transfer *t = handover_transfer_find(h->outgoing, to, number);
+        const int64_t now_ns = handover_now(h);
+        if (!t || !t->until_ns)
+            return NULL;
+        t->until_ns = now_ns + HANDOVER_TRANSFER_NS;
+        if (!t->is_growing || t->npieces - t->nsent > 1 || now_ns >= until_ns)
+            return t;
+        handover_wait(h, until_ns - now_ns);
+    }
+}
+
+static void fill_piece(struct transfer *t, struct kap_arena *arena, Kap__Rpc__TaskPiece *piece)
+{
+    if (t->nsent < t->npieces) {
+        piece->data = kap_pb(kap_arena_str(arena, kap_buf_str(&t->pieces[t->nsent])));
+        kap_buf_done(&t->pieces[t->nsent++]);
+    }
+    t->sent_bytes += piece->data.len;
+    piece->size = t->size + t->is_growing;
+    if (t->is_growing)
+        return;
+    piece->read_bytes = t->head.read_bytes;
+    piece->queried_ns = t->head.queried_ns;
+    piece->position_ns = t->head.at.position_ns;
+    piece->clock_ns = t->head.at.clock_ns;
+}
+
+/* The piece has the number of its transfer and its offset. */
+static enum kap_status give_piece(struct kap_handover *h, struct kap_str to, struct kap_arena *arena,
+                                  Kap__Rpc__TaskPiece *piece, struct kap_error *err)
+{
+    struct transfer *t = await_piece(h, to, piece->transfer);
+    if (!t || piece->offset != t->sent_bytes)
+        return kap_fail(err, KAP_ENOTFOUND, "nothing is handed over under this number");
+    const enum kap_status st = t->status;
+    if (st == KAP_OK)
+        fill_piece(t, arena, piece);
+    else
+        *err = t->err;
+    if (st != KAP_OK || t->sent_bytes == piece->size) {
+        h->stats.given += st == KAP_OK && t->id[0];
+        handover_transfer_unlink(&h->outgoing, t);
+        handover_transfer_free(t);
+    }
+    return st;
 }
 
 static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
@@ -207,35 +350,16 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
         if (!handover_await_position(h, asked->position_ns))
             return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
         KAP_TRY((points ? begin_points : begin_giving)(h, from, asked, &number, err));
-        if (!points)
-            h->opts.gave_state(h->opts.ctx, kap_pb_str(asked->task->id));
     }
     Kap__Rpc__TaskPiece *piece = KAP_ARENA_NEW(arena, Kap__Rpc__TaskPiece);
     *piece = (Kap__Rpc__TaskPiece)KAP__RPC__TASK_PIECE__INIT;
-    kap_lock(&h->lock);
-    struct transfer *t = handover_transfer_find(h->outgoing, from, number);
-    if (!t || asked->offset > t->bytes.n) {
-        kap_unlock(&h->lock);
-        return kap_fail(err, KAP_ENOTFOUND, "nothing is handed over under this number");
-    }
-    const size_t n = KAP_MIN(t->bytes.n - asked->offset, (size_t)HANDOVER_PIECE_BYTES);
     piece->transfer = number;
     piece->offset = asked->offset;
-    piece->size = t->bytes.n;
-    piece->read_bytes = t->head.read_bytes;
-    piece->queried_ns = t->head.queried_ns;
-    piece->position_ns = t->head.at.position_ns;
-    piece->clock_ns = t->head.at.clock_ns;
-    piece->data = kap_pb(kap_arena_str(arena, kap_strn(t->bytes.p ? t->bytes.p + asked->offset : "", n)));
-    t->until_ns = handover_now(h) + HANDOVER_TRANSFER_NS;
-    if (asked->offset + n == t->bytes.n) {
-        handover_transfer_unlink(&h->outgoing, t);
-        handover_transfer_free(t);
-        h->stats.given += !points;
-    }
-    kap_unlock(&h->lock);
     answer->piece = piece;
-    return KAP_OK;
+    kap_lock(&h->lock);
+    const enum kap_status st = give_piece(h, from, arena, piece, err);
+    kap_unlock(&h->lock);
+    return st;
 }
 
 void handover_give_serve(struct kap_handover *h)

@@ -14,9 +14,21 @@
 
 #define HANDOVER_CALL_NS (5 * KAP_S)
 #define HANDOVER_WHO_NS KAP_FRESH_NS      /* Tasks wait meanwhile. */
-#define HANDOVER_STATE_BYTES (256u << 20) /* of one task */
 #define HANDOVER_TRANSFER_NS (30 * KAP_S) /* for the next piece */
 #define HANDOVER_PIECE_BYTES (1u << 20)
+
+struct transfer_head { /* see TaskPiece; only that of the last piece counts */
+    struct kap_entry_time at;
+    int64_t queried_ns;
+    size_t read_bytes;
+};
+
+struct taking {      /* a state that arrives, over several rounds if it is large */
+    uint64_t number; /* of the transfer; 0: none is under way */
+    kap_uuid donor;
+    int64_t merged_ns; /* see kap_handover_feed.merged_position; at the first piece */
+    int64_t warns_ns;  /* when to report that no piece comes */
+};
 
 struct seeker { /* the thread's own once it is off the list of new ones */
     struct seeker *next;
@@ -46,14 +58,9 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     int64_t yields_since_ns;       /* since when it yields, in step and without a donor; 0: it does not */
     bool awaits_fill;              /* another member reads its past, or does so first */
     int64_t awaited_ns;            /* when that was so for the last time; 0: never */
-    struct kap_buf state;          /* taken from the donor */
-    struct kap_point_set *read;    /* the points that it has from filling; NULL: none */
-};
-
-struct transfer_head { /* see TaskPiece */
-    struct kap_entry_time at;
-    int64_t queried_ns;
-    size_t read_bytes;
+    struct taking taking;
+    struct kap_buf state;       /* taken from the donor */
+    struct kap_point_set *read; /* the points that it has from filling; NULL: none */
 };
 
 struct transfer { /* a state under way, in either direction */
@@ -61,9 +68,17 @@ struct transfer { /* a state under way, in either direction */
     uint64_t number;
     kap_uuid peer;
     char *id;
-    struct kap_buf bytes;
+    int64_t until_ns;     /* 0: it was given up */
+    struct kap_buf bytes; /* incoming */
+    /* The rest is for outgoing ones. */
+    struct kap_buf *pieces; /* Those before `nsent` are freed. */
+    size_t nsent, npieces, pieces_cap;
+    uint64_t sent_bytes, size;
+    bool is_growing; /* A thread adds pieces, so the transfer must stay on its list. */
+    /* When it has stopped growing: */
     struct transfer_head head;
-    int64_t until_ns;
+    enum kap_status status;
+    struct kap_error err;
 };
 
 struct kap_handover_stats {
@@ -98,7 +113,7 @@ struct kap_handover {
     int64_t changes_to_ns; /* the next run of the task that waits for its change; 0: none does */
     bool is_change_due;    /* then: its entry has come, and the input waits */
     bool has_missed;       /* see kap_handover_stop_replicas() */
-    struct transfer *copying, *outgoing, *incoming;
+    struct transfer *outgoing, *incoming;
     uint64_t last_transfer;
     struct kap_handover_stats stats;
 };
@@ -147,10 +162,10 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
 void handover_take_arrived(struct kap_handover *h); /* new ones are among those that seek */
 struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n);
 void handover_seeker_free(struct seeker *s);
-/* All pieces of what a member gives, as the first one is asked for: a state, or the input. Sets the other
- * members of `ask` to those of the answer. */
-enum kap_status handover_take_pieces(struct kap_handover *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
-                                     Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_error *err);
+/* Appends the next piece of a state or of the input, which may be empty. Sets the number of the transfer, its size and its head in
+ * `ask`. It is complete when `bytes` have that size. */
+enum kap_status handover_take_piece(struct kap_handover *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
+                                    Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_error *err);
 /* Waits for a moment until the engine was given the entry of that position. False: it was not. */
 bool handover_await_position(struct kap_handover *h, int64_t position_ns);
 

@@ -90,7 +90,10 @@ enum kap_status kap_handover_take_input(struct kap_handover *h, const char *memb
     Kap__Rpc__TaskPiece ask = KAP__RPC__TASK_PIECE__INIT;
     ask.position_ns = position_ns;
     ask.data = kap_pb(request);
-    return handover_take_pieces(h, member, KAP__RPC__PEER_CALL__KIND__INPUT, &ask, ret, err);
+    do
+        KAP_TRY(handover_take_piece(h, member, KAP__RPC__PEER_CALL__KIND__INPUT, &ask, ret, err));
+    while (ret->n < ask.size);
+    return KAP_OK;
 }
 
 void kap_handover_stop_replicas(struct kap_handover *h)

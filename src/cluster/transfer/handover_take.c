@@ -62,33 +62,28 @@ bool handover_who(struct kap_handover *h, const char *member, struct seeker *con
     return true;
 }
 
-enum kap_status handover_take_pieces(struct kap_handover *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
-                                     Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_error *err)
+enum kap_status handover_take_piece(struct kap_handover *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
+                                    Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_error *err)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
-    enum kap_status st = KAP_OK;
+    Kap__Rpc__PeerAnswer *answer;
     call.kind = kind;
     call.piece = ask;
-    for (uint64_t size = 1; bytes->n < size && st == KAP_OK;) {
-        Kap__Rpc__PeerAnswer *answer;
-        ask->offset = bytes->n;
-        KAP_TRY(kap_peers_call(h->opts.peers, member, &call, HANDOVER_CALL_NS, &answer, err));
-        const Kap__Rpc__TaskPiece *got = answer->piece;
-        if (!got || got->offset != bytes->n || got->size > HANDOVER_STATE_BYTES ||
-            got->data.len > got->size - bytes->n || (got->data.len == 0 && got->size > bytes->n)) {
-            st = kap_fail(err, KAP_EIO, "a piece does not fit");
-        } else {
-            kap_buf_add(bytes, kap_pb_str(got->data));
-            ask->transfer = got->transfer;
-            ask->read_bytes = KAP_MIN(got->read_bytes, got->size);
-            ask->position_ns = got->position_ns;
-            ask->clock_ns = got->clock_ns;
-            ask->queried_ns = got->queried_ns;
-            size = got->size;
-        }
-        kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    ask->offset = bytes->n;
+    KAP_TRY(kap_peers_call(h->opts.peers, member, &call, HANDOVER_CALL_NS, &answer, err));
+    const Kap__Rpc__TaskPiece *got = answer->piece;
+    const bool fits = got && got->offset == bytes->n && bytes->n + got->data.len <= got->size;
+    if (fits) {
+        kap_buf_add(bytes, kap_pb_str(got->data));
+        ask->transfer = got->transfer;
+        ask->size = got->size;
+        ask->read_bytes = KAP_MIN(got->read_bytes, got->size);
+        ask->position_ns = got->position_ns;
+        ask->clock_ns = got->clock_ns;
+        ask->queried_ns = got->queried_ns;
     }
-    return st;
+    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    return fits ? KAP_OK : kap_fail(err, KAP_EIO, "a piece does not fit");
 }
 
 /* --- tasks that seek --- */
@@ -125,7 +120,7 @@ bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_n
         s->next = h->arrived;
         h->arrived = s;
         h->wake = true;
-        pthread_cond_signal(&h->woken);
+        pthread_cond_broadcast(&h->woken);
     }
     kap_unlock(&h->lock);
     if (!goes)
@@ -151,6 +146,13 @@ static void hold_input(struct kap_handover *h, struct seeker *s)
     kap_holding_release(former);
 }
 
+static void drop_state(struct seeker *s)
+{
+    s->taking.number = 0;
+    kap_buf_done(&s->state);
+    kap_point_set_unref(KAP_STEAL(s->read));
+}
+
 /* Its input is held back from now on. False: it does not seek any more. */
 static bool prepare(struct kap_handover *h, struct seeker *s)
 {
@@ -160,6 +162,7 @@ static bool prepare(struct kap_handover *h, struct seeker *s)
         return run_ns != 0;
     if (s->has_copy)
         kap_task_copy_done(&s->copy);
+    drop_state(s);
     s->run_ns = run_ns;
     /* If its script does not evaluate, the start will report that. */
     s->has_copy = kap_task_copy(h->tasks, kap_str(s->id), &s->copy, &err) == KAP_OK;
@@ -236,6 +239,7 @@ static void recover_moved(struct kap_handover *h, struct seeker *s)
 
 static void begin_alone(struct kap_handover *h, struct seeker *s)
 {
+    drop_state(s);
     recover_moved(h, s);
     struct kap_task_begin from = { .held = held_after(s, s->since),
                                    .held_ns = s->held_ns,
@@ -259,15 +263,28 @@ static void begin_alone(struct kap_handover *h, struct seeker *s)
 static void fail_taking(struct kap_handover *h, const struct seeker *s, const struct kap_error *err)
 {
     kap_log(KAP_LOG_WARN, "cluster", "state transfer failed: the task waits and tries again", kap_kv_s("task", s->id),
-            kap_kv_s("member", s->donor), kap_kv_s("err", err->msg));
+            kap_kv_s("member", s->taking.donor), kap_kv_s("err", err->msg));
     kap_lock(&h->lock);
     h->stats.failed++;
     kap_unlock(&h->lock);
 }
 
-static enum kap_status take_state(struct kap_handover *h, struct seeker *s, struct kap_task_begin *ret,
-                                  struct kap_error *err)
+static void note_progress(struct kap_handover *h, struct seeker *s, bool has_grown)
 {
+    if (!has_grown && handover_now(h) < s->taking.warns_ns)
+        return;
+    s->taking.warns_ns = handover_now(h) + HANDOVER_CALL_NS;
+    if (!has_grown)
+        kap_log(KAP_LOG_WARN, "cluster", "state transfer waits: the other member is busy, or lags behind its input",
+                kap_kv_s("task", s->id), kap_kv_s("member", s->taking.donor), kap_kv_i("bytes", (int64_t)s->state.n));
+}
+
+/* Takes pieces for the time of one round, so that a large state does not hold up a merge, a failover or a stop. The state is
+ * complete if no transfer is under way afterwards. */
+static enum kap_status take_pieces(struct kap_handover *h, struct seeker *s, struct transfer_head *ret,
+                                   struct kap_error *err)
+{
+    const int64_t until_ns = handover_now(h) + TAKING_NS;
     Kap__Rpc__TaskAsk task = KAP__RPC__TASK_ASK__INIT;
     Kap__Rpc__TaskPiece ask = KAP__RPC__TASK_PIECE__INIT;
     task.id = kap_pb(kap_str(s->id));
@@ -276,24 +293,46 @@ static enum kap_status take_state(struct kap_handover *h, struct seeker *s, stru
     ask.task = &task;
     ask.wants_read = true;
     ask.position_ns = h->opts.feed.position(h->opts.feed.ctx); /* Later entries are held here. */
-    s->state = (struct kap_buf){ .max = HANDOVER_STATE_BYTES };
-    KAP_TRY(handover_take_pieces(h, s->donor, KAP__RPC__PEER_CALL__KIND__TAKE, &ask, &s->state, err));
+    ask.transfer = s->taking.number;
+    do {
+        KAP_TRY(handover_take_piece(h, s->taking.donor, KAP__RPC__PEER_CALL__KIND__TAKE, &ask, &s->state, err));
+        note_progress(h, s, s->state.n > ask.offset);
+        s->taking.number = s->state.n < ask.size ? ask.transfer : 0;
+    } while (s->taking.number && handover_now(h) < until_ns);
+    *ret = (struct transfer_head){ { ask.position_ns, ask.clock_ns }, ask.queried_ns, ask.read_bytes };
+    return KAP_OK;
+}
+
+/* Sets *ret only when the state is complete. */
+static enum kap_status take_state(struct kap_handover *h, struct seeker *s, struct kap_task_begin *ret,
+                                  struct kap_error *err)
+{
+    struct transfer_head head;
+    if (!s->taking.number) {
+        s->taking = (struct taking){ .merged_ns = h->opts.feed.merged_position(h->opts.feed.ctx),
+                                     .warns_ns = handover_now(h) + HANDOVER_CALL_NS };
+        memcpy(s->taking.donor, s->donor, sizeof s->donor);
+    }
+    KAP_TRY(take_pieces(h, s, &head, err));
+    if (s->taking.number)
+        return KAP_OK;
     /* The task compares its first events with those of the log, so this member must have all that the state contains. */
-    if (!handover_await_position(h, ask.position_ns) || !h->opts.await_events(h->opts.ctx) ||
-        !h->opts.feed.in_step(h->opts.feed.ctx, kap_str(s->donor)))
+    if (!handover_await_position(h, head.at.position_ns) || !h->opts.await_events(h->opts.ctx) ||
+        !h->opts.feed.in_step(h->opts.feed.ctx, kap_str(s->taking.donor)) ||
+        h->opts.feed.merged_position(h->opts.feed.ctx) != s->taking.merged_ns)
         return kap_fail(err, KAP_ETIMEOUT, "this member is behind the other one");
-    s->state.n -= ask.read_bytes;
+    s->state.n -= head.read_bytes;
     *ret = (struct kap_task_begin){
         .state = kap_buf_str(&s->state),
         .has_state = true,
-        .replica_ns = ask.clock_ns,
-        .queried_ns = ask.queried_ns,
-        .held = { .hold = kap_holding_points(s->held), .since = s->since, .after_ns = KAP_MAX(ask.position_ns, 1) }
+        .replica_ns = head.at.clock_ns,
+        .queried_ns = head.queried_ns,
+        .held = { .hold = kap_holding_points(s->held), .since = s->since, .after_ns = KAP_MAX(head.at.position_ns, 1) }
     };
     if (!kap_hold_complete(&ret->held))
         return kap_fail(err, KAP_ELIMIT, "too many points came in meanwhile");
-    if (ask.read_bytes)
-        ret->held.read = s->read = kap_point_set_read(kap_strn(s->state.p + s->state.n, ask.read_bytes));
+    if (head.read_bytes)
+        ret->held.read = s->read = kap_point_set_read(kap_strn(s->state.p + s->state.n, head.read_bytes));
     return KAP_OK;
 }
 
@@ -303,17 +342,22 @@ static void begin_from_donor(struct kap_handover *h, struct seeker *s)
     struct kap_error err;
     if (take_state(h, s, &from, &err) != KAP_OK) {
         fail_taking(h, s, &err);
-        kap_buf_done(&s->state);
+        drop_state(s);
+        return;
+    }
+    if (s->taking.number) {
+        kap_lock(&h->lock);
+        h->wake = true; /* The next round follows without a pause. */
+        kap_unlock(&h->lock);
         return;
     }
     begin(h, s, &from);
     if (!s->started) { /* The task was changed meanwhile, or is not wanted any more. */
-        kap_buf_done(&s->state);
-        kap_point_set_unref(KAP_STEAL(s->read));
+        drop_state(s);
         return;
     }
     kap_log(KAP_LOG_INFO, "cluster", "task continues here with its state", kap_kv_s("task", s->id),
-            kap_kv_s("from", s->donor), kap_kv_i("bytes", (int64_t)s->state.n));
+            kap_kv_s("from", s->taking.donor), kap_kv_i("bytes", (int64_t)s->state.n));
     kap_lock(&h->lock);
     h->stats.taken++;
     kap_unlock(&h->lock);
@@ -510,6 +554,15 @@ static bool takes_tasks(const struct kap_handover *h)
     return false;
 }
 
+/* A member gives another one a single state at a time. */
+static bool is_donor_busy(const struct kap_handover *h, const char *donor)
+{
+    for (const struct seeker *s = h->seekers; s; s = s->next)
+        if (s->taking.number && s->donor[0] && strcmp(s->taking.donor, donor) == 0)
+            return true;
+    return false;
+}
+
 void handover_seek(struct kap_handover *h)
 {
     const struct kap_handover_feed *feed = &h->opts.feed;
@@ -524,7 +577,8 @@ void handover_seek(struct kap_handover *h)
         if (v[i]->is_needless || !takes_tasks(h)) {
             kap_tasks_let_go(h->tasks, kap_str(v[i]->id), true);
         } else if (v[i]->donor[0] && v[i]->held) {
-            if (handover_now(h) < until_ns && wanted_run(h, v[i]) == v[i]->run_ns)
+            const bool has_turn = v[i]->taking.number || (handover_now(h) < until_ns && !is_donor_busy(h, v[i]->donor));
+            if (has_turn && wanted_run(h, v[i]) == v[i]->run_ns)
                 begin_from_donor(h, v[i]);
         } else if (is_alone(h, v[i], all_heard, nheard)) {
             begin_alone(h, v[i]);

@@ -34,6 +34,9 @@ void kap_hold_free(struct kap_hold *h); /* NULL is fine */
  * part of the response to a query. */
 enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
                                 struct kap_entry_time *ret_at, int64_t *ret_position_ns, struct kap_error *err);
+/* The same, part by part. The sink's `ret_is_answered` is not used. */
+enum kap_status kap_engine_take_parts(struct kap_engine *e, struct kap_str id, struct kap_save_sink sink,
+                                      struct kap_error *err);
 /* The points that the task's state has from filling and that may still arrive (stream/runtime/point_set.h). Whoever continues
  * with the state has to leave them out too. The caller owns a reference; NULL: there are none. */
 struct kap_point_set *kap_engine_take_read(struct kap_engine *e, struct kap_str id);

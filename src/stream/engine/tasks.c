@@ -835,19 +835,25 @@ static bool append(void *ctx, struct kap_str bytes)
     return true;
 }
 
+enum kap_status kap_engine_take_parts(struct kap_engine *e, struct kap_str id, struct kap_save_sink sink,
+                                      struct kap_error *err)
+{
+    bool is_answered = true;
+    sink.ret_is_answered = &is_answered;
+    KAP_TRY(kap_engine_task_save_to(e, id, &sink, err));
+    if (sink.ret_position_ns && !is_answered)
+        return kap_fail(err, KAP_ESTATE, "task %.*s is reading the response to a query", KAP_STR_ARG(id));
+    return KAP_OK;
+}
+
 enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
                                 struct kap_entry_time *ret_at, int64_t *ret_position_ns, struct kap_error *err)
 {
     const size_t n = out->n;
-    bool is_answered = true;
-    const struct kap_save_sink sink = { .part = append,
-                                        .ctx = out,
-                                        .ret_position_ns = ret_position_ns,
-                                        .ret_is_answered = &is_answered,
-                                        .ret_at = ret_at };
-    enum kap_status st = kap_engine_task_save_to(e, id, &sink, err);
-    if (st == KAP_OK && ret_position_ns && !is_answered)
-        st = kap_fail(err, KAP_ESTATE, "task %.*s is reading the response to a query", KAP_STR_ARG(id));
+    const struct kap_save_sink sink = {
+        .part = append, .ctx = out, .ret_position_ns = ret_position_ns, .ret_at = ret_at
+    };
+    const enum kap_status st = kap_engine_take_parts(e, id, sink, err);
     if (st != KAP_OK)
         out->n = n;
     return st;
