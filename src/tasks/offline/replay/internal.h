@@ -36,6 +36,7 @@ struct kap_job {
     struct kap_rig *rig;         /* while a replay runs; under the owner's lock */
     void *rest;                  /* run.c's: what outlives the run for a while */
     bool listens;                /* a stream recording has begun; under the owner's lock */
+    bool is_deleted; /* its entry was deleted or replaced, so it publishes nothing; under the owner's lock */
     _Atomic bool cancel;
     struct kap_job *next;
 };
@@ -47,7 +48,7 @@ struct kap_replays {
     kap_mutex lock;
     pthread_cond_t changed;
     struct kap_map *tables[2]; /* struct kap_meta, by kind */
-    struct kap_job *jobs;      /* under way */
+    struct kap_job *jobs;      /* under way, the latest first */
     bool stopping;
 };
 
@@ -56,9 +57,9 @@ enum kap_status kap_meta_open(struct kap_replays *r, struct kap_error *err);
 void kap_meta_close(struct kap_replays *r);
 struct kap_meta *kap_meta_new(enum kap_meta_kind kind);
 void kap_meta_free(struct kap_meta *m);
-/* Takes the entry; what was there under its ID goes. */
+/* These two need the lock. The first takes the entry, which replaces the one with its ID. */
 void kap_meta_put(struct kap_replays *r, struct kap_meta *m);
-bool kap_meta_drop(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id);
+void kap_meta_drop(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id);
 struct kap_str kap_meta_id(const struct kap_meta *m);
 void kap_recording_copy(struct kap_arena *a, const struct kap_recording *from, struct kap_recording *to);
 void kap_replay_copy(struct kap_arena *a, const struct kap_replay *from, struct kap_replay *to);

@@ -190,9 +190,14 @@ void kap_meta_put(struct kap_replays *r, struct kap_meta *m)
     encode(m, &json);
     const struct kap_str id = kap_meta_id(m);
     const struct kap_db_value values[] = { kap_db_int(m->kind), kap_db_text(id), kap_db_text(kap_buf_str(&json)) };
-    kap_lock(&r->lock);
     run(r, PUT, values, KAP_COUNT(values));
     kap_meta_free(kap_map_put(r->tables[m->kind], id, m));
+}
+
+static void add_entry(struct kap_replays *r, struct kap_meta *m)
+{
+    kap_lock(&r->lock);
+    kap_meta_put(r, m);
     kap_unlock(&r->lock);
 }
 
@@ -200,27 +205,23 @@ void kap_recording_take_over(struct kap_replays *r, const struct kap_recording *
 {
     struct kap_meta *m = kap_meta_new(KAP_META_RECORDING);
     kap_recording_copy(m->arena, from, &m->recording);
-    kap_meta_put(r, m);
+    add_entry(r, m);
 }
 
 void kap_replay_take_over(struct kap_replays *r, const struct kap_replay *from)
 {
     struct kap_meta *m = kap_meta_new(KAP_META_REPLAY);
     kap_replay_copy(m->arena, from, &m->replay);
-    kap_meta_put(r, m);
+    add_entry(r, m);
 }
 
-bool kap_meta_drop(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id)
+void kap_meta_drop(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id)
 {
     const struct kap_db_value values[] = { kap_db_int(kind), kap_db_text(id) };
-    kap_lock(&r->lock);
     struct kap_meta *m = kap_map_del(r->tables[kind], id);
     if (m)
         run(r, DROP, values, KAP_COUNT(values));
-    kap_unlock(&r->lock);
-    const bool was = m != NULL;
     kap_meta_free(m);
-    return was;
 }
 
 static bool load_row(void *ctx, struct sqlite3_stmt *row)
@@ -261,7 +262,7 @@ static void adopt_file(struct kap_replays *r, const char *name)
         .status = KAP_RUN_FINISHED,
         .date_ns = (int64_t)st.st_mtim.tv_sec * INT64_C(1000000000) + st.st_mtim.tv_nsec,
     };
-    kap_meta_put(r, m);
+    add_entry(r, m);
 }
 
 static enum kap_status adopt_files(struct kap_replays *r, struct kap_error *err)

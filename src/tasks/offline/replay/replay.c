@@ -10,7 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LINGER_S 10
+#define LINGER_NS (10 * KAP_S)
+#define SHORT_LINGER_NS KAP_S /* while another replay waits for the ID */
 
 /* --- life --- */
 
@@ -71,12 +72,34 @@ static void free_job(struct kap_job *job)
     kap_free(job);
 }
 
-static bool is_known(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id)
+/* The first job from `from` on that has the kind and the ID of `job`, or NULL. The ID of the other kind is empty. */
+static const struct kap_job *find_same_id(const struct kap_job *from, const struct kap_job *job)
 {
+    while (from && !(kap_str_eq(from->record.id, job->record.id) && kap_str_eq(from->replay.id, job->replay.id)))
+        from = from->next;
+    return from;
+}
+
+/* Under the lock. Ends the jobs of that ID; their threads clean up. */
+static void cancel_jobs(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id)
+{
+    for (struct kap_job *j = r->jobs; j; j = j->next) {
+        if (!kap_str_eq(kind == KAP_META_RECORDING ? j->record.id : j->replay.id, id))
+            continue;
+        j->is_deleted = true;
+        atomic_store(&j->cancel, true);
+    }
+    pthread_cond_broadcast(&r->changed);
+}
+
+/* Jobs with the same ID use the same file or topics, so they run one after the other. */
+static void wait_for_earlier_jobs(const struct kap_job *job)
+{
+    struct kap_replays *r = job->owner;
     kap_lock(&r->lock);
-    const bool known = kap_map_get(r->tables[kind], id) != NULL;
+    while (find_same_id(job->next, job))
+        kap_cond_wait(&r->changed, &r->lock);
     kap_unlock(&r->lock);
-    return known;
 }
 
 static void finish_recording(struct kap_job *job, enum kap_status st, const struct kap_error *err)
@@ -104,20 +127,26 @@ static void finish_replay(struct kap_job *job, enum kap_status st, const struct 
 static void publish_end(struct kap_job *job)
 {
     struct kap_replays *r = job->owner;
-    const enum kap_meta_kind kind = job->meta->kind;
-    if (is_known(r, kind, kap_meta_id(job->meta)))
+    kap_lock(&r->lock);
+    if (!job->is_deleted)
         kap_meta_put(r, KAP_STEAL(job->meta));
-    else if (kind == KAP_META_RECORDING)
+    else if (job->meta->kind == KAP_META_RECORDING)
         (void)unlink(job->path);
+    kap_unlock(&r->lock);
 }
 
 static void linger(struct kap_job *job)
 {
     struct kap_replays *r = job->owner;
-    const int64_t until_ns = kap_clock_mono(&kap_clock_system) + LINGER_S * KAP_S;
+    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
     kap_lock(&r->lock);
-    for (int64_t ns; !r->stopping && (ns = until_ns - kap_clock_mono(&kap_clock_system)) > 0;)
-        kap_cond_wait_for(&r->changed, &r->lock, ns);
+    while (!r->stopping) {
+        const int64_t until_ns = began_ns + (find_same_id(r->jobs, job) == job ? LINGER_NS : SHORT_LINGER_NS);
+        const int64_t left_ns = until_ns - kap_clock_mono(&kap_clock_system);
+        if (left_ns <= 0)
+            break;
+        kap_cond_wait_for(&r->changed, &r->lock, left_ns);
+    }
     kap_unlock(&r->lock);
 }
 
@@ -127,6 +156,7 @@ static void *run_job(void *arg)
     struct kap_replays *r = job->owner;
     KAP_AUTO_BUF struct kap_buf stats = { 0 };
     struct kap_error err = { 0 };
+    wait_for_earlier_jobs(job);
     if (job->meta->kind == KAP_META_RECORDING) {
         const enum kap_status st = kap_job_record(job, &err);
         finish_recording(job, st, &err);
@@ -166,32 +196,42 @@ static void wait_until_it_listens(struct kap_replays *r, const struct kap_job *j
         kap_cond_wait(&r->changed, &r->lock);
 }
 
-/* Takes the job; its beginning is shown first. */
-static enum kap_status start_job(struct kap_job *job, struct kap_error *err)
+/* Under the lock, for which the job's thread waits. Only the replay of a recording may replace an entry, as in Kapacitor. */
+static enum kap_status add_job(struct kap_job *job, struct kap_error *err)
 {
     struct kap_replays *r = job->owner;
-    struct kap_meta *shown = kap_meta_new(job->meta->kind);
+    const enum kap_meta_kind kind = job->meta->kind;
+    const struct kap_str id = kap_meta_id(job->meta);
+    const bool is_recording = kind == KAP_META_RECORDING;
+    pthread_t thread;
+    if (kap_map_get(r->tables[kind], id) && (is_recording || job->replay.kind != KAP_REPLAY_RECORDING))
+        return kap_fail(err, KAP_EEXIST, "%s already exists", is_recording ? "recording" : "replay");
+    if (r->stopping)
+        return kap_fail(err, KAP_ESTATE, "the server is stopping");
+    if (kap_thread_start(&thread, "replay", run_job, job) != 0)
+        return kap_fail(err, KAP_EINTERNAL, "no thread could be started");
+    pthread_detach(thread);
+    cancel_jobs(r, kind, id);
+    struct kap_meta *shown = kap_meta_new(kind);
     kap_recording_copy(shown->arena, &job->meta->recording, &shown->recording);
     kap_replay_copy(shown->arena, &job->meta->replay, &shown->replay);
     kap_meta_put(r, shown);
-    const bool listens = job->meta->kind == KAP_META_RECORDING && job->record.kind == KAP_RECORD_STREAM;
-    pthread_t thread;
+    job->next = r->jobs;
+    r->jobs = job;
+    return KAP_OK;
+}
+
+/* Takes the job. */
+static enum kap_status start_job(struct kap_job *job, struct kap_error *err)
+{
+    struct kap_replays *r = job->owner;
     kap_lock(&r->lock);
-    enum kap_status st = r->stopping ? kap_fail(err, KAP_ESTATE, "the server is stopping") : KAP_OK;
-    if (st == KAP_OK && kap_thread_start(&thread, "replay", run_job, job) != 0)
-        st = kap_fail(err, KAP_EINTERNAL, "no thread could be started");
-    if (st == KAP_OK) {
-        pthread_detach(thread);
-        job->next = r->jobs;
-        r->jobs = job;
-        if (listens)
-            wait_until_it_listens(r, job);
-    }
+    const enum kap_status st = add_job(job, err);
+    if (st == KAP_OK && job->meta->kind == KAP_META_RECORDING && job->record.kind == KAP_RECORD_STREAM)
+        wait_until_it_listens(r, job);
     kap_unlock(&r->lock);
-    if (st != KAP_OK) {
-        kap_meta_drop(r, job->meta->kind, kap_meta_id(job->meta));
+    if (st != KAP_OK)
         free_job(job);
-    }
     return st;
 }
 
@@ -230,8 +270,6 @@ static enum kap_status prepare_record(struct kap_job *job, const struct kap_reco
         return kap_fail(err, KAP_EINVAL, "must provide query");
     if (rq->kind != KAP_RECORD_QUERY)
         KAP_TRY(kap_task_copy(r->opt.tasks, rq->task, &job->task, err));
-    if (is_known(r, KAP_META_RECORDING, job->record.id))
-        return kap_fail(err, KAP_EEXIST, "recording already exists");
     enum kap_task_type type = rq->kind == KAP_RECORD_STREAM ? KAP_TASK_STREAM : KAP_TASK_BATCH;
     if (rq->kind == KAP_RECORD_QUERY)
         type = rq->type == KAP_TASK_BATCH ? KAP_TASK_BATCH : KAP_TASK_STREAM;
@@ -284,8 +322,6 @@ static enum kap_status prepare_replay(struct kap_job *job, const struct kap_repl
         job->path = kap_recording_path(r, rec.id, rec.type);
         job->recorded = rec.type;
         job->unfinished = rec.status == KAP_RUN_RUNNING;
-    } else if (is_known(r, KAP_META_REPLAY, job->replay.id)) {
-        return kap_fail(err, KAP_EEXIST, "replay already exists");
     }
     job->meta = kap_meta_new(KAP_META_REPLAY);
     const struct kap_replay rep = { .id = job->replay.id,
@@ -392,7 +428,7 @@ bool kap_replay_running(struct kap_replays *r, struct kap_str id, struct kap_str
     bool found = false;
     kap_lock(&r->lock);
     for (const struct kap_job *job = r->jobs; job && !found; job = job->next) {
-        found = job->rig && kap_str_eq(job->replay.id, id) && kap_str_eq(job->replay.task, task);
+        found = job->rig && !job->is_deleted && kap_str_eq(job->replay.id, id) && kap_str_eq(job->replay.task, task);
         if (!found)
             continue;
         kap_rig_stats(job->rig, ret);
@@ -416,33 +452,28 @@ struct kap_replay *kap_replay_list(struct kap_replays *r, struct kap_str pattern
     return list;
 }
 
-/* Ends the job of that name; its thread cleans up. */
-static void cancel(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id)
-{
-    kap_lock(&r->lock);
-    for (struct kap_job *j = r->jobs; j; j = j->next)
-        if (kap_str_eq(kind == KAP_META_RECORDING ? j->record.id : j->replay.id, id))
-            atomic_store(&j->cancel, true);
-    kap_unlock(&r->lock);
-}
-
 enum kap_status kap_recording_delete(struct kap_replays *r, struct kap_str id, struct kap_error *err)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct kap_recording rec;
-    if (kap_recording_get(r, id, arena, &rec, NULL) != KAP_OK)
-        return KAP_OK;
-    (void)kap_meta_drop(r, KAP_META_RECORDING, id);
-    cancel(r, KAP_META_RECORDING, id);
-    KAP_AUTO_FREE char *path = kap_recording_path(r, id, rec.type);
-    if (unlink(path) != 0 && errno != ENOENT)
-        return kap_fail(err, KAP_EIO, "remove %s: %s", path, strerror(errno));
-    return KAP_OK;
+    enum kap_status st = KAP_OK;
+    kap_lock(&r->lock); /* until the file is gone, as a new recording with this ID has the same path */
+    const struct kap_meta *m = kap_map_get(r->tables[KAP_META_RECORDING], id);
+    if (m) {
+        KAP_AUTO_FREE char *path = kap_recording_path(r, id, m->recording.type);
+        kap_meta_drop(r, KAP_META_RECORDING, id);
+        cancel_jobs(r, KAP_META_RECORDING, id);
+        if (unlink(path) != 0 && errno != ENOENT)
+            st = kap_fail(err, KAP_EIO, "remove %s: %s", path, strerror(errno));
+    }
+    kap_unlock(&r->lock);
+    return st;
 }
 
 enum kap_status kap_replay_delete(struct kap_replays *r, struct kap_str id, struct kap_error *err)
 {
-    (void)kap_meta_drop(r, KAP_META_REPLAY, id);
-    cancel(r, KAP_META_REPLAY, id);
+    kap_lock(&r->lock);
+    if (kap_map_get(r->tables[KAP_META_REPLAY], id))
+        cancel_jobs(r, KAP_META_REPLAY, id);
+    kap_meta_drop(r, KAP_META_REPLAY, id);
+    kap_unlock(&r->lock);
     return KAP_OK;
 }

@@ -217,6 +217,34 @@ TEST_WITH(a_recording_that_runs_ends_with_the_server_and_with_its_deletion, set_
     assert_int_equal(rec.status, KAP_RUN_FAILED);
 }
 
+TEST_WITH(a_deleted_job_does_not_touch_the_next_one_with_its_id, set_up, tear_down)
+{
+    struct kap_recording rec;
+    struct kap_replay rep;
+    struct kap_error err;
+    const struct kap_record_request endless = {
+        .kind = KAP_RECORD_STREAM, .id = KAP_STR("x"), .task = KAP_STR("t"), .stop_ns = INT64_MAX
+    };
+    OK(kap_record(t.replays, &endless, t.arena, &rec, &err), &err);
+    OK(kap_recording_delete(t.replays, endless.id, &err), &err);
+    record_stream("x");
+    struct kap_replay_request rq = { .kind = KAP_REPLAY_RECORDING,
+                                     .id = KAP_STR("x"),
+                                     .task = KAP_STR("t"),
+                                     .recording = KAP_STR("x"),
+                                     .real_clock = true };
+    OK(kap_replay_start(t.replays, &rq, t.arena, &rep, &err), &err);
+    OK(kap_replay_delete(t.replays, rq.id, &err), &err);
+    OK(kap_replay_start(t.replays, &rq, t.arena, &rep, &err), &err); /* this one is replaced */
+    rq.real_clock = false;
+    (void)replayed(&rq);
+    kap_replays_free(t.replays); /* all jobs have ended */
+    open_service();
+    assert_int_equal(recorded("x").status, KAP_RUN_FINISHED);
+    OK(kap_replay_get(t.replays, rq.id, t.arena, &rep, &err), &err);
+    assert_int_equal(rep.status, KAP_RUN_FINISHED);
+}
+
 TEST_WITH(a_damaged_recording_fails_the_replay, set_up, tear_down)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/bad.srpl", t.dir);
