@@ -104,7 +104,7 @@ static bool to_bool(struct kap_str s, struct kap_value *ret)
 }
 
 /* A value in the type of the default; false: it cannot be converted. */
-static bool convert(struct kap_node *n, const struct kap_value *v, enum kap_type type, struct kap_value *ret)
+static bool convert(const struct kap_value *v, enum kap_type type, struct kap_value *ret)
 {
     *ret = *v;
     if (v->type == type)
@@ -128,18 +128,6 @@ static bool convert(struct kap_node *n, const struct kap_value *v, enum kap_type
         if (v->type == KAP_STRING)
             return to_bool(v->s, ret);
         break;
-    case KAP_STRING:
-        if (v->type == KAP_BOOL) {
-            *ret = kap_value_s(v->b ? KAP_STR("true") : KAP_STR("false"));
-        } else if (v->type == KAP_FLOAT || v->type == KAP_INT) {
-            KAP_AUTO_BUF struct kap_buf b = { 0 };
-            if (v->type == KAP_INT)
-                kap_number_i64(&b, v->i);
-            else
-                kap_number_format(&b, v->f, 'f', -1);
-            *ret = kap_value_s(kap_arena_str(kap_node_scratch(n), kap_buf_str(&b)));
-        }
-        break;
     default: break;
     }
     return ret->type == type;
@@ -150,11 +138,11 @@ static struct kap_value look_up(struct kap_node *n, struct state *s, const struc
 {
     const struct kap_value *v = NULL;
     for (size_t i = 0; i < s->cfg->order.n && !v; i++)
-        v = kap_sideload_source_get(s->source, s->paths[i], kap_sym_str(d->key));
+        v = kap_sideload_source_get(s->source, s->paths[i], kap_sym_str(d->key), d->v.type == KAP_STRING);
     if (!v || v->type == KAP_MISSING)
         return d->v;
     struct kap_value ret;
-    if (convert(n, v, d->v.type, &ret))
+    if (convert(v, d->v.type, &ret))
         return ret;
     kap_node_error(n, g, "failed to load key: cannot convert value of type %s to type %s (key %s)",
                    kap_go_type(v->type == KAP_INT ? KAP_FLOAT : v->type), kap_go_type(d->v.type), d->key->s);
@@ -252,7 +240,8 @@ static const struct kap_prop props[] = {
       .name = "tag",
       .signature = "(key string, default string)",
       .set = set_tag,
-      .doc = "A key to add as a tag. The default is used if no source has the key. May be given several times." },
+      .doc = "A key to add as a tag, with its value as it is written: 0100 stays 0100. The default is used if no "
+             "source has the key. May be given several times." },
     { 0 },
 };
 

@@ -1,5 +1,6 @@
 #include "stream/nodes/sideload_source.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -19,9 +20,14 @@
 #define FILES_MAX 100000
 #define DEPTH_MAX 32
 
+struct entry {
+    struct kap_value typed, text;
+};
+
 struct values { /* one complete load */
     struct kap_arena *arena;
-    struct kap_map *files; /* path -> kap_map of key -> kap_value */
+    struct kap_map *files;          /* path -> kap_map of key -> struct entry */
+    const struct kap_map *previous; /* while loading: `files` of the load before, or NULL */
 };
 
 struct kap_sideload_source {
@@ -47,16 +53,7 @@ static struct values values_new(void)
     return (struct values){ .arena = kap_arena_new(), .files = kap_map_new() };
 }
 
-static void put(struct values *v, struct kap_map *file, struct kap_str key, struct kap_value value)
-{
-    struct kap_value *copy = KAP_ARENA_NEW(v->arena, struct kap_value);
-    if (value.type == KAP_STRING)
-        value.s = kap_arena_str(v->arena, value.s);
-    *copy = value;
-    kap_map_put(file, key, copy);
-}
-
-static struct kap_value json_value(const json_t *j)
+static struct kap_value json_value(struct kap_arena *arena, const json_t *j)
 {
     if (json_is_integer(j))
         return kap_value_i(json_integer_value(j));
@@ -65,27 +62,73 @@ static struct kap_value json_value(const json_t *j)
     if (json_is_boolean(j))
         return kap_value_b(json_is_true(j));
     if (json_is_string(j))
-        return kap_value_s(kap_strn(json_string_value(j), json_string_length(j)));
+        return kap_value_s(kap_arena_str(arena, kap_strn(json_string_value(j), json_string_length(j))));
     return (struct kap_value){ .type = KAP_MISSING };
 }
 
-static void put_object(struct values *v, struct kap_str path, json_t *object)
+/* `texts` is the same object, with its numbers and booleans as strings. */
+static void put_object(struct values *v, struct kap_str path, json_t *object, const json_t *texts)
 {
     struct kap_map *file = kap_map_new();
-    for (void *it = json_object_iter(object); it; it = json_object_iter_next(object, it))
-        put(v, file, kap_str(json_object_iter_key(it)), json_value(json_object_iter_value(it)));
+    const char *key;
+    json_t *value;
+    json_object_foreach(object, key, value)
+    {
+        struct entry *e = KAP_ARENA_NEW(v->arena, struct entry);
+        e->typed = e->text = json_value(v->arena, value);
+        if (json_is_number(value) || json_is_boolean(value))
+            e->text = json_value(v->arena, json_object_get(texts, key));
+        kap_map_put(file, kap_str(key), e);
+    }
     kap_map_free(kap_map_put(v->files, path, file));
+}
+
+/* Copies valid JSON, with quotes around its numbers, booleans and nulls. */
+static void quote_scalars(struct kap_str json, struct kap_buf *out)
+{
+    bool in_string = false, in_scalar = false;
+    for (size_t i = 0; i < json.n; i++) {
+        const char c = json.p[i];
+        const bool is_scalar = !in_string && (isalnum((unsigned char)c) || c == '+' || c == '-' || c == '.');
+        if (is_scalar != in_scalar)
+            kap_buf_addc(out, '"');
+        in_scalar = is_scalar;
+        kap_buf_addc(out, c);
+        if (c == '\\' && i + 1 < json.n)
+            kap_buf_addc(out, json.p[++i]);
+        in_string ^= c == '"';
+    }
+}
+
+static bool is_any_key(const char *key)
+{
+    return true;
+}
+
+/* Reads a document twice, as the parsers do not keep the spelling of numbers. The caller releases both trees, also after a failure. */
+static enum kap_status read_trees(struct kap_str text, bool is_yaml, json_t **typed, json_t **texts,
+                                  struct kap_error *err)
+{
+    const enum kap_status status = kap_json_read(text, typed, err);
+    if (status != KAP_OK && is_yaml) {
+        KAP_TRY(kap_yaml_read(text, NULL, typed, err));
+        return kap_yaml_read(text, is_any_key, texts, err);
+    }
+    if (status != KAP_OK || !json_is_object(*typed))
+        return status;
+    KAP_AUTO_BUF struct kap_buf quoted = { 0 };
+    quote_scalars(text, &quoted);
+    return kap_json_read(kap_buf_str(&quoted), texts, err);
 }
 
 /* An empty YAML file has no values; what is nested has none that a point could take. */
 static enum kap_status parse(struct values *v, struct kap_str path, bool is_yaml, struct kap_buf *text,
                              struct kap_error *err)
 {
-    json_t *doc = NULL;
+    json_t *doc = NULL, *texts = NULL;
     enum kap_status status = kap_text_decode(text, err);
     if (status == KAP_OK)
-        status = is_yaml ? kap_yaml_read(kap_buf_str(text), NULL, &doc, err)
-                         : kap_json_read(kap_buf_str(text), &doc, err);
+        status = read_trees(kap_buf_str(text), is_yaml, &doc, &texts, err);
     if ((is_yaml && status == KAP_ENOTFOUND) || (status == KAP_OK && is_yaml && json_is_null(doc))) {
         json_decref(doc);
         doc = json_object();
@@ -94,7 +137,8 @@ static enum kap_status parse(struct values *v, struct kap_str path, bool is_yaml
     if (status == KAP_OK && !json_is_object(doc))
         status = kap_fail(err, KAP_EINVAL, "not an object");
     if (status == KAP_OK)
-        put_object(v, path, doc);
+        put_object(v, path, doc, texts);
+    json_decref(texts);
     json_decref(doc);
     return status == KAP_OK
                ? KAP_OK
@@ -135,6 +179,18 @@ static enum kap_status load_file(struct values *v, int dir, const char *name, co
     return status;
 }
 
+/* An entry cannot be read. That is an error only if it had values before, so that lost+found does no harm. */
+static enum kap_status check_unreadable(const struct values *v, const char *rel, int error, struct kap_error *err)
+{
+    const struct kap_str prefix = kap_str(rel);
+    struct kap_str path;
+    void *file;
+    for (size_t i = 0; error != ENOENT && v->previous && kap_map_next(v->previous, &i, &path, &file);)
+        if (kap_str_has_prefix(path, prefix) && (path.n == prefix.n || path.p[prefix.n] == '/'))
+            return kap_fail(err, KAP_EIO, "cannot read \"%s\": %s", rel, strerror(error));
+    return KAP_OK;
+}
+
 static enum kap_status load_dir(struct values *v, int fd, const char *prefix, int depth, struct kap_error *err)
 {
     DIR *dir = fdopendir(fd); /* takes fd */
@@ -148,14 +204,13 @@ static enum kap_status load_dir(struct values *v, int fd, const char *prefix, in
             continue;
         KAP_AUTO_FREE char *rel = kap_asprintf("%s%s%s", prefix, *prefix ? "/" : "", e->d_name);
         struct stat st;
-        if (fstatat(dirfd(dir), e->d_name, &st, 0) != 0)
-            continue; /* gone since, or a link to nowhere */
-        if (S_ISREG(st.st_mode)) {
+        if (fstatat(dirfd(dir), e->d_name, &st, 0) != 0) {
+            status = check_unreadable(v, rel, errno, err);
+        } else if (S_ISREG(st.st_mode)) {
             status = load_file(v, dirfd(dir), e->d_name, rel, err);
         } else if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX) {
             const int sub = openat(dirfd(dir), e->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-            if (sub >= 0)
-                status = load_dir(v, sub, rel, depth + 1, err);
+            status = sub >= 0 ? load_dir(v, sub, rel, depth + 1, err) : check_unreadable(v, rel, errno, err);
         }
     }
     closedir(dir);
@@ -172,6 +227,23 @@ static enum kap_status load_files(const struct kap_sideload_source *s, struct va
     return kap_wrap(err, "failed to update sideload cache for source file \"%s\"", s->dir);
 }
 
+/* A response has an object for each path. One with nothing but other values is a message, such as {"error": ".."}. */
+static enum kap_status put_response(struct values *v, json_t *doc, const json_t *texts, struct kap_error *err)
+{
+    const char *path, *other = NULL;
+    json_t *member;
+    if (!json_is_object(doc))
+        return kap_fail(err, KAP_EINVAL, "not an object");
+    json_object_foreach(doc, path, member)
+    {
+        if (json_is_object(member))
+            put_object(v, kap_str(path), member, json_object_get(texts, path));
+        else if (!json_is_null(member))
+            other = path;
+    }
+    return other && !kap_map_len(v->files) ? kap_fail(err, KAP_EINVAL, "\"%s\" is not an object", other) : KAP_OK;
+}
+
 static enum kap_status load_url(const struct kap_sideload_source *s, struct values *v, struct kap_error *err)
 {
     const char *const headers[] = { s->authorization, NULL };
@@ -181,30 +253,31 @@ static enum kap_status load_url(const struct kap_sideload_source *s, struct valu
     if (reply.status == 0)
         return kap_fail(err, KAP_EIO, "Error fetching sideload data from %s :: %s", s->url,
                         reply.error ? reply.error : "no response");
-    json_t *doc = NULL;
-    struct kap_error why = { .msg = "not an object" };
-    if (kap_json_read(reply.body, &doc, &why) != KAP_OK || !json_is_object(doc)) {
-        json_decref(doc);
-        return kap_fail(err, KAP_EINVAL,
-                        "Error fetching sideload data from %s :: failed to unmarshal json values in response body: %s",
-                        s->url, why.msg);
-    }
-    for (void *it = json_object_iter(doc); it; it = json_object_iter_next(doc, it))
-        if (json_is_object(json_object_iter_value(it)))
-            put_object(v, kap_str(json_object_iter_key(it)), json_object_iter_value(it));
+    if (reply.status / 100 != 2)
+        return kap_fail(err, KAP_EIO, "Error fetching sideload data from %s :: status %d", s->url, reply.status);
+    json_t *doc = NULL, *texts = NULL;
+    enum kap_status status = read_trees(reply.body, false, &doc, &texts, err);
+    if (status == KAP_OK)
+        status = put_response(v, doc, texts, err);
     json_decref(doc);
+    json_decref(texts);
+    if (status != KAP_OK)
+        return kap_wrap(err, "Error fetching sideload data from %s :: failed to unmarshal json values in response body",
+                        s->url);
     return KAP_OK;
 }
 
 enum kap_status kap_sideload_source_load(struct kap_sideload_source *s, struct kap_error *err)
 {
     struct values v = values_new();
+    v.previous = s->values.files;
     const enum kap_status status = s->dir ? load_files(s, &v, err) : load_url(s, &v, err);
     if (status != KAP_OK) {
         values_done(&v);
         return status;
     }
     values_done(&s->values);
+    v.previous = NULL;
     s->values = v;
     return KAP_OK;
 }
@@ -264,8 +337,11 @@ void kap_sideload_source_free(struct kap_sideload_source *s)
 }
 
 const struct kap_value *kap_sideload_source_get(const struct kap_sideload_source *s, struct kap_str path,
-                                                struct kap_str key)
+                                                struct kap_str key, bool as_text)
 {
     const struct kap_map *file = kap_map_get(s->values.files, path);
-    return file ? kap_map_get(file, key) : NULL;
+    const struct entry *e = file ? kap_map_get(file, key) : NULL;
+    if (!e)
+        return NULL;
+    return as_text ? &e->text : &e->typed;
 }

@@ -13,6 +13,7 @@
 
 static struct kap_buf notes;
 static int http_status;
+static const char *http_body; /* NULL: the usual one */
 
 static void http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
@@ -21,7 +22,7 @@ static void http(void *ctx, const struct kap_http_request *req, struct kap_http_
         kap_buf_addf(&notes, "%s%s", i ? ", " : "", req->headers[i]);
     kap_buf_addf(&notes, "] %.*s", KAP_STR_ARG(req->body));
     ret->status = http_status;
-    ret->body = KAP_STR("{\"x.json\": {\"limit\": 7}}");
+    ret->body = http_body ? kap_str(http_body) : KAP_STR("{\"x.json\": {\"limit\": 7}}");
     ret->error = "refused";
 }
 
@@ -313,6 +314,63 @@ TEST(sideload_converts_and_reloads)
     assert_fails("stream|from()|sideload().source('file://rel')", "sideload source path must be absolute \"rel\"");
     assert_fails("stream|from()|sideload().source('ftp://x')",
                  "unsupported source scheme \"ftp\", must be 'file', 'http', or 'https'");
+}
+
+TEST(sideload_takes_texts_as_they_are_written)
+{
+    static const char *const files[][2] = {
+        { "a.yml", "a: NO\nb: 0100\nc: &c 1.10\nd: +1555\ne: *c\nf:\n" },
+        { "a.json", "{\"x\\\" 1\": [1e3], \"a\": \"NO\", \"b\": \"0100\", \"c\":1.10, \"d\": \"+1555\", \"f\": null, "
+                    "\"e\": 1.10}" },
+    };
+    char dir[] = "/tmp/kap-test-sideload-XXXXXX";
+    assert_non_null(mkdtemp(dir));
+    KAP_AUTO_FREE char *script = kap_asprintf(
+        "stream|from()|sideload().source('file://%s').order('a.yml', 'a.json').tag('a', '')"
+        ".tag('b', '').tag('c', '').field('d', '').field('e', 0.0).tag('f', 'none')|log()",
+        dir);
+    for (size_t i = 0; i < KAP_COUNT(files); i++) {
+        KAP_AUTO_BUF struct kap_buf out = { 0 };
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, files[i][0]);
+        write_file(dir, files[i][0], files[i][1]);
+        struct kap_rig *rig = must_open(script, &out, "sideload2");
+        assert_int_equal(unlink(path), 0);
+        assert_int_equal(symlink(path, path), 0); /* not even root can read it, so the values stay */
+        kap_sideload_reload();
+        script_write(rig, "m v=1 1\n");
+        assert_string_equal(out.p, "point m nil {a=NO,b=0100,c=1.10,f=none} {d=\"+1555\",e=1.1,v=1} 1\n");
+        assert_int_equal(script_errors(rig, "sideload2"), 1);
+        kap_rig_free(rig);
+        assert_int_equal(unlink(path), 0);
+    }
+    assert_int_equal(rmdir(dir), 0);
+}
+
+TEST(sideload_keeps_its_values_when_a_url_responds_with_an_error)
+{
+    static const struct {
+        int status;
+        const char *body;
+    } replies[] = { { 503, "{\"error\": {\"code\": 1}}" },
+                    { 404, "{}" },
+                    { 200, "{\"error\": \"down\"}" },
+                    { 200, "" },
+                    { 200, "7" } };
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    http_status = 200;
+    struct kap_rig *rig = must_open(
+        "stream|from()|sideload().source('http://s/').order('x.json').field('limit', 1)|log()", &out, "sideload2");
+    for (size_t i = 0; i < KAP_COUNT(replies); i++) {
+        http_status = replies[i].status;
+        http_body = replies[i].body;
+        kap_sideload_reload();
+        kap_buf_reset(&out);
+        script_write(rig, "m v=1 1\n");
+        assert_string_equal(out.p, "point m nil {} {limit=7i,v=1} 1\n");
+        assert_int_equal(script_errors(rig, "sideload2"), i + 1);
+    }
+    http_body = NULL;
+    kap_rig_free(rig);
 }
 
 static int done(void **state)
