@@ -7,6 +7,7 @@
  * parts/README.md is the beginning of the list. */
 #include "base/duration.h"
 #include "base/mem.h"
+#include "lang/pipeline/bind.h"
 #include "alerts/handlers/handlers.h"
 
 #include <stdio.h>
@@ -80,7 +81,8 @@ static void put_options(struct kap_buf *b, const struct kap_handler_type *t)
     kap_buf_adds(b, "\n## Options\n\n| In a script | In a handler file | |\n|---|---|---|\n");
     for (const struct kap_prop *p = t->props; p->kind != KAP_PROP_END; p++) {
         kap_buf_adds(b, "| ");
-        kap_buf_addf(b, p->name ? "`.%s()`" : "%s", p->name ? p->name : "");
+        if (p->name)
+            kap_buf_addf(b, "`.%s%s`", p->name, kap_prop_arguments(p));
         kap_buf_adds(b, " | ");
         kap_buf_addf(b, p->option ? "`%s`" : "%s", p->option ? p->option : "");
         kap_buf_adds(b, " | ");

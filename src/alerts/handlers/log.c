@@ -182,7 +182,7 @@ static void send_many(const void *options, const struct kap_handler_env *env, st
 }
 
 static const struct kap_prop props[] = {
-    KAP_TEMPLATE(STRING, path, NULL, "path", "Absolute path of the file; a template."),
+    KAP_TEMPLATE(STRING, path, "filePath", "path", "Absolute path of the file; a template."),
     KAP_PROP_AT(INT, struct options, mode, "mode", "mode", "Mode of the file when it is created, 0600 unless set."),
     { .kind = KAP_PROP_END },
 };

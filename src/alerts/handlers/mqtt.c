@@ -51,7 +51,7 @@ static enum kap_status option(void *options, struct kap_arena *arena, const char
 
 static const struct kap_prop props[] = {
     KAP_OPTION(STRING, broker, "brokerName", "broker-name", "Broker. Default: the default one."),
-    KAP_TEMPLATE(STRING, topic, NULL, "topic", "MQTT topic; a template."),
+    KAP_TEMPLATE(STRING, topic, "topic", "topic", "MQTT topic; a template. It replaces the argument of mqtt()."),
     KAP_OPTION(INT, qos, "qos", "qos", "Quality of service: 0, 1 or 2."),
     KAP_OPTION(BOOL, retained, "retained", "retained",
                "Let the broker keep the message for new subscribers (retained)."),

@@ -138,7 +138,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
 }
 
 static const struct kap_prop props[] = {
-    KAP_TEMPLATE(STRING, url, NULL, "url", "URL to post to; a template."),
+    KAP_TEMPLATE(STRING, url, "URL", "url", "URL to post to; a template."),
     KAP_PROP_AT(STRING, struct options, endpoint, "endpoint", "endpoint", "Name of an [[httppost]] endpoint."),
     { .kind = KAP_PROP_CALL,
       .sensitive = true,

@@ -70,7 +70,7 @@ static enum kap_status option(void *options, struct kap_arena *arena, const char
 }
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, trap_oid, NULL, "trap-oid", "OID of the trap."),
+    KAP_OPTION(STRING, trap_oid, "trapOid", "trap-oid", "OID of the trap."),
     { .kind = KAP_PROP_CALL,
       .name = "data",
       .set = set_data,

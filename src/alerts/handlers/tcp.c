@@ -33,7 +33,7 @@ static enum kap_verdict send(const void *options, const struct kap_handler_env *
 }
 
 static const struct kap_prop props[] = {
-    KAP_PROP_AT(STRING, struct options, address, NULL, "address", "Address as host:port."),
+    KAP_PROP_AT(STRING, struct options, address, "address", "address", "Address as host:port."),
     { .kind = KAP_PROP_END },
 };
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
+#include "lang/pipeline/bind.h"
 #include "lang/pipeline/dot.h"
 #include "lang/tick/tick.h"
 #include "test.h"
@@ -168,6 +169,17 @@ static void check_step(const char *area, const char *name, const char *step, con
     }
 }
 
+/* Replaces the steps in which we differ on purpose: see tests/golden/deviations.txt. */
+static void apply_deviations(const char *area, const char *name, json_t *steps)
+{
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/%s/%s.ours", CASES, area, name);
+    json_t *ours = json_load_file(path, 0, NULL), *step;
+    size_t i;
+    json_array_foreach(ours, i, step)
+        json_array_set(steps, (size_t)json_integer_value(json_object_get(step, "number")) - 1, step);
+    json_decref(ours);
+}
+
 static void check_file(const char *area, const char *file)
 {
     const char *dot = strrchr(file, '.');
@@ -178,6 +190,7 @@ static void check_file(const char *area, const char *file)
     json_error_t why;
     json_t *steps = json_load_file(path, 0, &why);
     assert_non_null(steps);
+    apply_deviations(area, name, steps);
     for (size_t i = 0; i < json_array_size(steps); i++) {
         const json_t *step = json_array_get(steps, i);
         check_step(area, name, json_string_value(json_object_get(step, "step")), json_object_get(step, "got"));
@@ -205,6 +218,35 @@ TEST(scripts_of_the_golden_cases)
         check_area(areas[i]);
     assert_true(checked > 150);
     assert_int_equal(differences, 0);
+}
+
+static struct kap_str get_text(const struct kap_prop *props, const void *config, const char *name)
+{
+    const struct kap_prop *p = kap_bind_find(props, kap_str(name));
+    assert_non_null(p);
+    return *(const struct kap_str *)(const void *)((const char *)config + p->offset);
+}
+
+/* In Kapacitor's pipeline/alert.go each field of a handler is a property, and hides the node's field of that name. */
+TEST(properties_behind_a_handler_are_its_own)
+{
+    static const char *const cases[][2] = {
+        { "mqtt('a')", "topic" }, { "zenoss()", "message" },   { "tcp('a:1')", "address" },
+        { "post()", "uRL" },      { "log('/a')", "filePath" }, { "snmpTrap('1.1')", "trapOid" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_FREE char *script = kap_asprintf(
+            "stream|from()|alert().message('m').%s.id('i').%s('own').all().topic('t')", cases[i][0], cases[i][1]);
+        struct kap_graph *g;
+        struct kap_error err;
+        evaluate(script, &g, &err);
+        assert_string_equal(err.msg, "");
+        const struct kap_graph_node *alert = g->nodes[2];
+        STR_EQ(get_text(alert->handlers[0].type->props, alert->handlers[0].options, cases[i][1]), "own");
+        STR_EQ(get_text(alert->type->props, alert->config, "message"), "m");
+        STR_EQ(get_text(alert->type->props, alert->config, "topic"), "t");
+        kap_graph_unref(g);
+    }
 }
 
 int main(void)
