@@ -127,6 +127,43 @@ static size_t lines_before(struct kap_str text, size_t at)
     return n;
 }
 
+static bool is_false_space(uint32_t rune)
+{
+    return rune == 0xa0 || (rune >= 0x2000 && rune <= 0x200d) || rune == 0x202f || rune == 0x3000;
+}
+
+/* Fails if a line up to `last_line` has a typographic space behind its first colon. For YAML such a line has no key, but begins a text
+ * that may go on for many lines, so the parser notices late or never. */
+static enum kap_status check_colons(const struct reader *r, size_t last_line)
+{
+    size_t line = 1;
+    bool in_key = true;
+    for (size_t i = 0; i + 1 < r->text.n && line <= last_line; i++) {
+        const char c = r->text.p[i];
+        uint32_t rune;
+        if (in_key && c == ':' && kap_utf8_decode(r->text.p + i + 1, r->text.n - i - 1, &rune) > 1 &&
+            is_false_space(rune))
+            return kap_fail(r->err, KAP_EINVAL, "yaml: line %zu: behind the colon is U+%04X, %s", line, (unsigned)rune,
+                            kap_text_look_alike(rune));
+        in_key = c == '\n' || (in_key && c != ':' && c != '#');
+        line += c == '\n';
+    }
+    return KAP_OK;
+}
+
+/* Such a space before or behind a key would become a part of it. */
+static enum kap_status check_key_ends(const struct reader *r, const yaml_mark_t *at, struct kap_str key)
+{
+    uint32_t rune;
+    for (size_t i = 0, n; i < key.n; i += KAP_MAX(n, 1)) {
+        n = kap_utf8_decode(key.p + i, key.n - i, &rune);
+        if (n > 1 && (i == 0 || i + n == key.n) && is_false_space(rune))
+            return kap_fail(r->err, KAP_EINVAL, "yaml: line %zu: beside the key is U+%04X, %s", at->line + 1,
+                            (unsigned)rune, kap_text_look_alike(rune));
+    }
+    return KAP_OK;
+}
+
 static enum kap_status next(struct reader *r, yaml_event_t *ev)
 {
     if (yaml_parser_parse(&r->parser, ev))
@@ -143,6 +180,8 @@ static enum kap_status next(struct reader *r, yaml_event_t *ev)
     const size_t lines[] = { line, r->parser.context ? r->parser.context_mark.line + 1 : line, line - (line > 1) };
     for (size_t i = 0; i < KAP_COUNT(lines) && why.n == plain; i++)
         kap_text_explain_line(r->text, lines[i], &why);
+    if (why.n == plain && strstr(why.p, "not allowed in this context"))
+        KAP_TRY(check_colons(r, line));
     return fail_at(r, &r->parser.problem_mark, why.p);
 }
 
@@ -244,6 +283,8 @@ static enum kap_status read_member(struct reader *r, const yaml_event_t *name, i
         return fail_at(r, &name->start_mark, "a key cannot hold a null character"); /* as in JSON */
     if (name->start_mark.line != name->end_mark.line)
         KAP_TRY(check_remark(r, name));
+    if (is_plain(name))
+        KAP_TRY(check_key_ends(r, &name->start_mark, kap_strn(key, n)));
     KAP_TRY(next(r, &ev));
     const yaml_mark_t at = ev.start_mark;
     enum kap_status st = read_node(r, &ev, key, depth, &v);
@@ -314,6 +355,8 @@ static enum kap_status read_document(struct reader *r, json_t **ret)
             st = kap_fail(r->err, KAP_ENOTFOUND, "yaml: no document: the text is empty");
         else if (ev.type == YAML_SCALAR_EVENT)
             st = check_remark(r, &ev);
+        if (ev.type == YAML_SCALAR_EVENT && st == KAP_OK && is_plain(&ev))
+            st = check_colons(r, ev.end_mark.line + 1);
         if (!begins && st == KAP_OK)
             st = read_node(r, &ev, "", 0, ret);
         yaml_event_delete(&ev);

@@ -139,7 +139,7 @@ enum kap_status kap_handler_spec_check(const struct kap_handler_spec *s, struct 
         return kap_fail(err, KAP_EINVAL,
                         "invalid handler spec: handler topic must contain only letters, numbers, "
                         "'-', '.' and '_'. \"%s\"",
-                        s->id);
+                        s->topic);
     if (!id_valid(s->id))
         return kap_fail(err, KAP_EINVAL,
                         "invalid handler spec: handler ID must contain only letters, numbers, "

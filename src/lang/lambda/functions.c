@@ -450,7 +450,7 @@ const struct kap_lambda_fn kap_lambda_fns[] = {
     { "strLength", STRINGS, "s:i", "Length in bytes.", kap_fn_str_length, NULL, 0 },
     { "strReplace", STRINGS, "sssi:s", "Replaces the second by the third in the first, n times; -1: always.",
       kap_fn_str_replace, NULL, 0 },
-    { "strSubstring", STRINGS, "sii:s", "Bytes from start up to stop, which must be less than the length.",
+    { "strSubstring", STRINGS, "sii:s", "Bytes from start up to stop, or up to the end of a shorter string.",
       kap_fn_str_substring, NULL, 0 },
     { "strToLower", STRINGS, "s:s", "In lower case.", kap_fn_str_to_lower, NULL, 0 },
     { "strToUpper", STRINGS, "s:s", "In upper case.", kap_fn_str_to_upper, NULL, 0 },

@@ -2,6 +2,7 @@
  * a byte that is not UTF-8 counts as one character, U+FFFD. */
 #include "lang/lambda/functions_str.h"
 #include "base/buf.h"
+#include "base/mem.h"
 #include "lang/lambda/internal.h"
 #include <locale.h>
 #include <pthread.h>
@@ -208,16 +209,13 @@ KAP_STRING_FN(str_substring)
         kap_fail(err, KAP_EINVAL, "found negative index for strSubstring: %lld", (long long)(start < 0 ? start : stop));
         return false;
     }
-    if ((uint64_t)stop >= A.n) {
-        kap_fail(err, KAP_EINVAL, "stop index too large for string in strSubstring: %lld", (long long)stop);
-        return false;
-    }
     if (start > stop) {
         kap_fail(err, KAP_EINVAL, "runtime error: slice bounds out of range [%lld:%lld]", (long long)start,
                  (long long)stop);
         return false;
     }
-    *ret = kap_value_s(kap_strn(A.p + start, (size_t)(stop - start)));
+    const size_t from = KAP_MIN((size_t)start, A.n), to = KAP_MIN((size_t)stop, A.n);
+    *ret = kap_value_s(from < to ? kap_strn(A.p + from, to - from) : KAP_STR(""));
     return true;
 }
 

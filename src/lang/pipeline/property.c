@@ -147,6 +147,9 @@ enum kap_status kap_property_check_count(const struct kap_prop *p, const char *s
 {
     if (!takes_one(p->kind) || nargs == 1)
         return KAP_OK;
+    if (nargs == 0)
+        return kap_fail(err, KAP_EINVAL, "missing argument to set property %c%s on %s, it wants %s",
+                        toupper((unsigned char)p->name[0]), p->name + 1, shown, wanted(p->kind));
     return kap_fail(err, KAP_EINVAL, "too many arguments to set property %c%s on %s",
                     toupper((unsigned char)p->name[0]), p->name + 1, shown);
 }

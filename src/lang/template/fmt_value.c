@@ -17,7 +17,7 @@ static struct fmt_spec as_bad(const struct fmt_spec *sp)
     return v;
 }
 
-/* "%!d(float64=11)": the value as with %v, and with the flags, width and precision that were given. */
+/* "%!s(float64=11)": the value as with %v, and with the flags, width and precision that were given. */
 static void print_bad(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
     const struct fmt_spec as_v = as_bad(sp);
@@ -190,6 +190,16 @@ static void print_type(struct kap_buf *b, const struct fmt_spec *sp, struct kap_
     (void)fmt_string(b, &as_text, kap_str(kap_t_type(v)));
 }
 
+/* Unlike in Go, a number is converted to the type of the verb. %d cuts off the fraction, as int() of lambda expressions does. */
+static bool print_number(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
+{
+    if (v.kind != KAP_T_FLOAT)
+        return fmt_integer(b, sp, v.i) || fmt_float(b, sp, (double)v.i);
+    if (sp->verb[0] == 'd' && v.f >= -0x1p63 && v.f < 0x1p63)
+        return fmt_integer(b, sp, (int64_t)v.f);
+    return fmt_float(b, sp, v.f);
+}
+
 /* False: the verb has no meaning for it. */
 static bool print_known(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
 {
@@ -200,8 +210,8 @@ static bool print_known(struct kap_buf *b, const struct fmt_spec *sp, struct kap
         fmt_pad(b, sp, kap_str(v.b ? "true" : "false"));
         return true;
     case KAP_T_INT:
-    case KAP_T_INT64: return fmt_integer(b, sp, v.i);
-    case KAP_T_FLOAT: return fmt_float(b, sp, v.f);
+    case KAP_T_INT64:
+    case KAP_T_FLOAT: return print_number(b, sp, v);
     case KAP_T_STRING:
     case KAP_T_JS: return fmt_string(b, sp, v.s);
     case KAP_T_TIME:

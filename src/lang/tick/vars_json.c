@@ -29,15 +29,19 @@ static enum kap_status misfit(const struct kap_tick_var *v, const json_t *value,
     const char *type = kap_tick_type_declared(v->type);
     if (v->type == KAP_VAR_LIST) /* null */
         return kap_fail(err, KAP_ESTATE, "var has list type but value is not list, got <nil>");
+    if (!value || json_is_null(value))
+        return kap_fail(err, KAP_ESTATE, "\"value\" is missing or null");
     if (json_is_string(value))
         return kap_fail(err, KAP_ESTATE, "unexpected var type %s, value is a string", type);
     if (json_is_boolean(value))
         return kap_fail(err, KAP_ESTATE, "mismatched type and value: bool %s", type);
-    return kap_fail(err, KAP_ESTATE, "unsupported Var type %s.",
-                    json_is_number(value)   ? "json.Number"
-                    : json_is_array(value)  ? "[]interface {}"
-                    : json_is_object(value) ? "map[string]interface {}"
-                                            : "<nil>");
+    if (v->type == KAP_VAR_INT || v->type == KAP_VAR_FLOAT || v->type == KAP_VAR_DURATION)
+        return kap_fail(err, KAP_ESTATE, "a list cannot hold a var of type %s", type);
+    return kap_fail(err, KAP_ESTATE, "type %s expects %s as value, not %s", type,
+                    v->type == KAP_VAR_BOOL ? "true or false" : "a text in quotes",
+                    json_is_number(value)  ? "a number"
+                    : json_is_array(value) ? "a list"
+                                           : "an object");
 }
 
 static enum kap_status duration_from_json(const json_t *value, struct kap_tick_var *v, struct kap_error *err)

@@ -321,6 +321,10 @@ static enum kap_status evaluate(const struct reading *r, const struct task *t, s
     const enum kap_status st = kap_tick_eval(script, &o, &r->s->graph, NULL, &hint, err);
     if (st != KAP_OK) {
         (void)kap_tick_error_excerpt(r->out, t->script, err->msg, &hint);
+        if (hint.text[0]) {
+            const struct kap_error why = *err;
+            (void)kap_fail(err, st, "%s; %s", why.msg, hint.text);
+        }
         kap_wrap(err, "%s", t->script_path);
     }
     return st;

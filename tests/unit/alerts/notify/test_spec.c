@@ -37,7 +37,7 @@ TEST(specs)
                "invalid handler spec: handler ID must contain only letters, numbers, '-', '.' and '_'. \"a b\"");
     check_spec("{id: h1}", "t", "invalid handler spec: handler Kind must not be empty");
     check_spec("{id: h1, kind: log}", "a b",
-               "invalid handler spec: handler topic must contain only letters, numbers, '-', '.' and '_'. \"h1\"");
+               "invalid handler spec: handler topic must contain only letters, numbers, '-', '.' and '_'. \"a b\"");
     check_spec("{id: h1, kind: log, optoins: {}}", "t",
                "handler spec: unknown member \"optoins\", did you mean \"options\"?");
     check_spec("{id: 5, kind: log}", "t",

@@ -114,8 +114,9 @@ TEST_WITH(arguments_of_wrong_kind_are_refused, setup, teardown)
 {
     struct fixture *f = *cmocka_state;
     const struct kap_arg five = V(kap_value_i(5)), field = { .kind = KAP_ARG_FIELD }, two[] = { TEXT("a"), TEXT("b") };
-    assert_fails(f, f->from, KAP_OP_DOT, "measurement", NONE,
-                 "line 3 char 7: too many arguments to set property Measurement on *pipeline.FromNode");
+    assert_fails(
+        f, f->from, KAP_OP_DOT, "measurement", NONE,
+        "line 3 char 7: missing argument to set property Measurement on *pipeline.FromNode, it wants a string");
     assert_fails(f, f->from, KAP_OP_DOT, "Measurement", two, 2,
                  "line 3 char 7: too many arguments to set property Measurement on *pipeline.FromNode");
     assert_fails(f, f->from, KAP_OP_DOT, "measurement", &five, 1,

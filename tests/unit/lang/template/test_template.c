@@ -181,7 +181,7 @@ TEST(test_printf)
         "{{ printf \"%d %d\" 1 }} {{ printf \"%d\" 1 2 }} {{ printf \"%!\" }} {{ printf \"%.2f\" (index .Fields "
         "\"nope\") }} "
         "{{ printf \"%z\" 1 }} {{ printf \"%[2]d %[1]d\" 1 2 }} {{ printf \"%*d\" 5 3 }}",
-        "%!d(float64=11.5) %!s(int64=65) %!f(string=s) 1 %!d(MISSING) 1%!(EXTRA int=2) %!!(MISSING) %!f(<nil>) "
+        "11 %!s(int64=65) %!f(string=s) 1 %!d(MISSING) 1%!(EXTRA int=2) %!!(MISSING) %!f(<nil>) "
         "%!z(int=1) 2 1     3");
     renders("{{ printf \"%v|%6.2v|%T|%x|% X|%-6s|%.2s|%6q\" .Tags 3.14159 .Time \"hi\" \"hi\" \"\u00e9\" "
             "\"\u00e9\u00e9\u00e9\" "
@@ -222,8 +222,8 @@ TEST(test_render_errors)
     render_fails("{{ .Nope }}", "template: id:1:3: executing \"id\" at <.Nope>: can't evaluate field Nope in type "
                                 "kapacitor.messageInfo");
     render_fails(
-        "{{ if gt (index .Fields \"v\") 5 }}y{{ end }}",
-        "template: id:1:6: executing \"id\" at <gt (index .Fields \"v\") 5>: error calling gt: incompatible types "
+        "{{ if gt (index .Fields \"v\") true }}y{{ end }}",
+        "template: id:1:6: executing \"id\" at <gt (index .Fields \"v\") true>: error calling gt: incompatible types "
         "for comparison");
     render_fails("x\n {{ template \"no\" }}",
                  "template: id:2:13: executing \"id\" at <{{template \"no\"}}>: template \"no\" "
@@ -350,7 +350,7 @@ TEST(test_as_go)
     renders("{{ printf \"%#q %#q %+q %q\" \"a\" \"a`b\" \"é\" \"\\u2028\" }}", "`a` \"a`b\" \"\\u00e9\" \"\\u2028\"");
     renders("{{ printf \"%+b|%#U|%O|%.3x|%#g|%#v\" 1.5 65 8 1.0 2.0 \"q\" }}",
             "+6755399441055744p-52|U+0041 'A'|0o10|0x1.000p+00|2.00000|\"q\"");
-    renders("{{ printf \"%[2]*.[1]*f|%[3]d|%[1]2d\" 1 8 }}", "%!f(int=       8)|%!d(BADINDEX)|%!d(BADINDEX)");
+    renders("{{ printf \"%[2]*.[1]*f|%[3]d|%[1]2d\" 1 8 }}", "     8.0|%!d(BADINDEX)|%!d(BADINDEX)");
     renders("{{ printf \"%.*d|%*d\" -1 5 \"x\" 6 }}", "%!(BADPREC)5|%!(BADWIDTH)6");
     renders("{{ printf \"%06d|%-06d|%+06d|%x\" -42 42 42 -255 }}", "-00042|42    |+00042|-ff");
     renders("{{ printf \"%.0d|%5.3d|%-5d|\" 0 7 7 }}", "|  007|7    |");
@@ -468,6 +468,15 @@ TEST(test_json)
     kap_buf_reset(&b);
     assert_true(kap_t_json(kap_t_time(1500000000), &b));
     STR_EQ(kap_buf_str(&b), "\"1970-01-01T00:00:01.5Z\"");
+}
+
+TEST(integers_and_floats_mix)
+{
+    renders("{{ gt 95.5 90 }} {{ le 90 90.0 }} {{ lt 90 89.5 }} {{ ge 1.5 2 }} {{ eq 2.0 1 2 }} {{ ne 2 2.5 }}",
+            "true true false false true true");
+    renders("{{ eq 9007199254740993 1.5 9007199254740992 }}", "false");
+    renders("{{ printf \"%.1f %.1e %g %03d %d %d %x\" (index .Fields \"n\") 1200 7 7.0 -2.9 1e30 255 }}",
+            "65.0 1.2e+03 7 007 -2 %!d(float64=1e+30) ff");
 }
 
 int main(void)

@@ -64,11 +64,12 @@ TEST(values_must_fit_their_type)
     assert_refused("{\"a\":{\"type\":\"nonsense\",\"value\":7}}", "invalid var a: unknown VarType nonsense");
     assert_refused("{\"a\":{\"type\":\"int\",\"value\":\"7\"}}", "invalid var a: type int expects an int as value");
     assert_refused("{\"a\":{\"type\":\"int\",\"value\":7.0}}", "invalid var a: type int expects an int as value");
-    assert_refused("{\"a\":{\"type\":\"string\"}}", "invalid var a: unsupported Var type <nil>.");
+    assert_refused("{\"a\":{\"type\":\"string\"}}", "invalid var a: \"value\" is missing or null");
     assert_refused("{\"a\":{\"type\":\"list\",\"value\":5}}",
                    "invalid var a: type list expects a list of vars as value");
     assert_refused("{\"a\":{\"type\":\"list\",\"value\":[5]}}", "invalid var a: a type is missing");
-    assert_refused("{\"a\":{\"type\":\"bool\",\"value\":1}}", "invalid var a: unsupported Var type json.Number.");
+    assert_refused("{\"a\":{\"type\":\"bool\",\"value\":1}}",
+                   "invalid var a: type bool expects true or false as value, not a number");
     assert_refused("{\"a\":{\"type\":\"bool\",\"value\":\"x\"}}",
                    "invalid var a: unexpected var type bool, value is a string");
     assert_refused("{\"a\":{\"type\":\"string\",\"value\":true}}",

@@ -850,7 +850,7 @@ TEST(failing_templates_omit_their_text)
     struct world w;
     world_open(&w);
     struct kap_rig *rig = task(&w, "stream|from()|alert().id('x').topic('x')"
-                                   ".message('{{ if gt (index .Fields \"v\") 5 }}y{{ end }}').details('')"
+                                   ".message('{{ if gt (index .Fields \"v\") true }}y{{ end }}').details('')"
                                    ".crit(lambda: \"v\" > 10.0)");
     feed(rig, "m", 1, "11 1");
     expect(&w, "CRITICAL OK 1 0\nOK CRITICAL 2 1\n");

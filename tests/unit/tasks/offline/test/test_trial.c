@@ -230,6 +230,15 @@ TEST(mistakes_are_named)
     says("script: none.tick\ncases:\n- {}\n", "error: open PATH/none.tick: No such file or directory\n");
     says("script: s.tick\ncases: []\n", "error: PATH/t.test.yaml: cases must be a list of at least one\n");
     says("script: [\n", NULL);
+    says("script:\u00a0s.tick\n\n\ncases: []\n",
+         "error: PATH/t.test.yaml: yaml: line 1: behind the colon is U+00A0, a non-breaking space\n");
+    says("# a:\u00a0b\nscript:\u00a0s.tick\n",
+         "error: PATH/t.test.yaml: yaml: line 2: behind the colon is U+00A0, a non-breaking space\n");
+    says("script\u00a0: s.tick\n",
+         "error: PATH/t.test.yaml: yaml: line 1: beside the key is U+00A0, a non-breaking space\n");
+    with_script("");
+    says(SCRIPT "- {}\n",
+         "error: PATH/s.tick: invalid task type: invalid; a script starts from stream or from batch\n");
     with_script("stream\n    |form()\n");
     says(SCRIPT "- {}\n", NULL);
 }
