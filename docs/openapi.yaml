@@ -4786,6 +4786,10 @@ components:
         dropped:
           type: array
           items: {type: object, required: [count, why], properties: {count: {type: integer}, why: {type: string}}}
+        late:
+          type: array
+          description: Points that came out of order and were not dropped.
+          items: {type: object, required: [count, why], properties: {count: {type: integer}, why: {type: string}}}
         holds: {type: string, nullable: true, description: What it waits for.}
         errors:
           type: array

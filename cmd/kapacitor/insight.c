@@ -212,6 +212,7 @@ static void add_node(struct kap_buf *b, const json_t *node, const json_t *last)
         kap_buf_addf(b, ", %lld groups", (long long)groups);
     kap_buf_addc(b, '\n');
     add_reasons(b, json_object_get(node, "dropped"), "dropped", "why");
+    add_reasons(b, json_object_get(node, "late"), "late", "why");
     add_reasons(b, json_object_get(node, "errors"), "errors", "error");
     const char *key;
     json_t *v;

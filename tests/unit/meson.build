@@ -254,6 +254,7 @@ unit_tests = {
         'join',
         'judged',
         'lateness',
+        'left_out',
         'max_age',
         'odd_times',
         'odd_values',

@@ -9,7 +9,7 @@
 struct gathered {
     struct kap_graph *graph;
     int64_t filled_from_ns;
-    struct kap_node_reason (*reasons)[KAP_NODE_REASONS]; /* of each node; texts are copies */
+    struct kap_node_reason (*reasons)[KAP_REASONS_ALL]; /* of each node; texts are copies */
     const struct kap_explain *asked;
     struct kap_buf why; /* an object; empty: nothing is known */
     struct kap_why_values values;
@@ -60,15 +60,15 @@ static void gather(struct kap_shard *s, void *ctx)
     struct kap_shard *lane;
     for (unsigned l = 0; (lane = kap_lane(s, l)); l++)
         for (size_t i = 0; i < s->n; i++)
-            for (size_t k = 0; k < KAP_NODE_REASONS && lane->nodes[i].reasons; k++)
+            for (size_t k = 0; k < KAP_REASONS_ALL && lane->nodes[i].reasons; k++)
                 if (lane->nodes[i].reasons[k].count)
-                    add_reason(g->reasons[i], &lane->nodes[i].reasons[k]);
+                    add_reason(&g->reasons[i][k - k % KAP_NODE_REASONS], &lane->nodes[i].reasons[k]);
 }
 
 static void drop(struct gathered *g)
 {
     for (size_t i = 0; i < g->graph->n; i++)
-        for (size_t k = 0; k < KAP_NODE_REASONS; k++)
+        for (size_t k = 0; k < KAP_REASONS_ALL; k++)
             kap_free(g->reasons[i][k].text);
     kap_free(g->reasons);
     kap_buf_done(&g->why);
@@ -91,13 +91,19 @@ static void number(struct kap_json *j, const char *name, int64_t value)
     kap_json_i64(j, value);
 }
 
-static void errors_json(struct kap_json *j, const struct kap_node_reason *reasons)
+static void write_reasons(struct kap_json *j, const struct kap_node_reason *reasons, const char *name)
 {
-    kap_json_key(j, "errors");
-    kap_json_array(j);
     for (size_t k = 0; k < KAP_NODE_REASONS; k++)
         if (reasons[k].count > 0)
-            count_json(j, reasons[k].count, "error", reasons[k].text);
+            count_json(j, reasons[k].count, name, reasons[k].text);
+}
+
+static void write_reason_list(struct kap_json *j, const char *key, const struct kap_node_reason *reasons,
+                              const char *name)
+{
+    kap_json_key(j, key);
+    kap_json_array(j);
+    write_reasons(j, reasons, name);
     kap_json_array_end(j);
 }
 
@@ -194,10 +200,12 @@ static void node_json(struct kap_json *j, const struct kap_node_stats *st, const
     const int64_t dropped = st->nedges > 0 && run->drops ? st->collected - st->edges[0].processed - st->errors : 0;
     if (dropped > 0)
         count_json(j, dropped, "why", run->drops);
+    write_reasons(j, reasons + KAP_REASONS_DROPPED, "why");
     kap_json_array_end(j);
+    write_reason_list(j, "late", reasons + KAP_REASONS_LATE, "why");
     kap_json_key(j, "holds");
     kap_json_cstr(j, st->nedges > 0 ? run->holds : NULL);
-    errors_json(j, reasons);
+    write_reason_list(j, "errors", reasons + KAP_REASONS_ERRORS, "error");
     number(j, "groups", st->working_cardinality);
     number(j, "bytes", st->bytes);
     number(j, "cpu_ns", st->cpu_ns);

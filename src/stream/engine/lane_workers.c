@@ -17,6 +17,7 @@ struct kap_crew {
     kap_mutex lock;
     pthread_cond_t done;
     struct kap_lanes *lanes;
+    int64_t pinned_ns;   /* kap_pinned_time() of the worker that asks, so that all lanes read the same clock */
     unsigned left, busy; /* lanes that no worker has begun; lanes that are being processed */
     unsigned refs;       /* of the lanes, and of each message that is on its way */
     struct help help[];  /* one for each worker */
@@ -38,8 +39,10 @@ static void take_lanes(struct kap_crew *c) /* with the lock held */
     while (c->left) {
         const unsigned number = --c->left;
         c->busy++;
+        const int64_t before_ns = kap_pin_time(c->pinned_ns);
         kap_unlock(&c->lock);
         kap_lanes_work_off(c->lanes, number);
+        (void)kap_pin_time(before_ns);
         kap_lock(&c->lock);
         c->busy--;
     }
@@ -98,6 +101,7 @@ void kap_crew_run(struct kap_lanes *ls, void *ctx)
     struct kap_crew *c = ls->crew;
     kap_lock(&c->lock);
     c->left = ls->most;
+    c->pinned_ns = kap_pinned_time();
     for (unsigned i = 0, asked = 1; i < e->nworkers && asked < ls->most; i++) {
         struct kap_worker *other = &e->workers[i];
         if (other == w || (!e->spread_always && atomic_load(&other->queued_bytes)))

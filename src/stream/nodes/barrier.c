@@ -1,6 +1,6 @@
 /* barrier: reports that time has passed, so that windows close without new data, and optionally that a group has
  * ended. Idle: a barrier when a group had no point for a while, dated last point + idle. Period: at multiples of
- * the period since the epoch, at the same moments on every member. Points older than the last barrier are dropped. */
+ * the period since the epoch, at the same moments on every member. Points older than the last barrier are passed on as late. */
 #include "base/mem.h"
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
@@ -64,38 +64,38 @@ static enum kap_status open_barrier(struct kap_node *n, void *state, struct kap_
     return KAP_OK;
 }
 
-/* Takes note of a message; false: it is older than the last barrier. */
-static bool fresh(struct kap_node *n, struct group *g, int64_t time_ns)
+/* Moves the times of the group on. False: the message is older than the last barrier. */
+static bool note_message(struct kap_node *n, struct group *g, int64_t time_ns)
 {
     const struct config *c = kap_node_config(n);
     if (kap_was_ahead(n, g->last_barrier_ns, time_ns))
         g->last_barrier_ns = INT64_MIN;
-    if (time_ns < g->last_barrier_ns)
-        return false;
     if (time_ns > g->last_point_ns || kap_was_ahead(n, g->last_point_ns, time_ns)) /* a late one sets nothing back */
         g->last_point_ns = time_ns;
     if (c->idle_ns > 0) /* the timer is moved when it fires, not for each point */
         g->due_ns = kap_node_now(n) + c->idle_ns;
-    return true;
+    return time_ns >= g->last_barrier_ns;
 }
 
 static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (fresh(n, gs, p->time_ns))
-        kap_emit_point(n, p);
+    if (!note_message(n, gs, p->time_ns))
+        kap_node_note_late(n, "it is older than the last barrier, and was passed on");
+    kap_emit_point(n, p);
 }
 
 static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (fresh(n, gs, p->time_ns))
-        kap_emit_batch_point(n, p);
+    (void)note_message(n, gs, p->time_ns); /* the points of a batch are older than the batch */
+    kap_emit_batch_point(n, p);
 }
 
 static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     struct group *g = gs;
-    if (!fresh(n, g, b->time_ns))
+    if (b->time_ns < g->last_barrier_ns && !kap_was_ahead(n, g->last_barrier_ns, b->time_ns))
         return;
+    (void)note_message(n, g, b->time_ns);
     if (((const struct config *)kap_node_config(n))->idle_ns > 0)
         g->last_barrier_ns = b->time_ns;
     kap_emit_barrier(n, b);
@@ -195,7 +195,7 @@ static const struct kap_prop props[] = {
         "barrier is that of the last point plus this duration. Exclusive with period; one of the two is needed."),
     KAP_PROP_AT(DURATION, struct config, period_ns, "period", NULL,
                 "Emits a barrier for each group at every multiple of this duration, by the clock of the server, also "
-                "while points arrive. Points older than the last barrier are dropped."),
+                "while points arrive."),
     KAP_PROP_AT(BOOL, struct config, delete_group, "delete", NULL,
                 "Ends the group after its barrier: all nodes below delete its state and free its memory. Without it "
                 "groups are kept for ever."),
@@ -223,7 +223,8 @@ static const struct kap_node_run run = {
 const struct kap_node_type kap_node_barrier = {
     .name = "barrier",
     .kind = "barrier",
-    .doc = "Emits barriers, which close windows without new data and may end groups.",
+    .doc = "Emits barriers, which close windows without new data and may end groups. A point that is older than the "
+           "last barrier is passed on as a [late point](../guides/rules.md#late-points-and-wrong-clocks).",
     .signature = "()",
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,

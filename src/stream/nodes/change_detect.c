@@ -134,13 +134,17 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
 {
     struct group *g = gs;
     if (((const struct config *)kap_node_config(n))->across_batches) {
-        if (p->time_ns <= g->before_ns)
+        if (p->time_ns <= g->before_ns) {
+            kap_node_note_dropped(n, 1, "it is not newer than the previous batch");
             return;
+        }
         g->last_ns = g->seen ? KAP_MAX(g->last_ns, p->time_ns) : p->time_ns;
         g->seen = true;
     }
     if (changed(n, state, gs, p))
         kap_emit_batch_point(n, p);
+    else
+        kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drops);
 }
 
 static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)

@@ -83,6 +83,7 @@ struct attempt {
     size_t *indices; /* the combination: positions in points */
     size_t *taker;   /* [position in the combination]: the expression that has this point; NOBODY */
     bool *tried;     /* likewise: while an expression looks for a point */
+    bool *is_used;   /* [point]: it is in a combination that was emitted */
     const struct kap_point **chosen;
 };
 
@@ -164,8 +165,10 @@ static void attempt(const struct attempt *a)
         if (!take_point(a, i))
             return;
     }
-    for (size_t at = 0; at < k; at++)
+    for (size_t at = 0; at < k; at++) {
         a->chosen[a->taker[at]] = a->points[a->indices[at]];
+        a->is_used[a->indices[at]] = true;
+    }
     emit(a);
 }
 
@@ -215,7 +218,8 @@ static void combine(struct attempt *a)
     a->matches = KAP_ARRAY(bool, n *k);
     a->indices = KAP_ARRAY(size_t, 2 * k);
     a->taker = a->indices + k;
-    a->tried = KAP_ARRAY(bool, k);
+    a->tried = KAP_ARRAY(bool, k + n);
+    a->is_used = a->tried + k;
     a->chosen = KAP_ARRAY(const struct kap_point *, k);
     evaluate(a);
     if (count > max) {
@@ -229,6 +233,9 @@ static void combine(struct attempt *a)
             attempt(a);
         while (next_combination(a->indices, n, k));
     }
+    for (size_t p = 0; p < n && count <= max; p++)
+        if (!a->is_used[p])
+            kap_node_note_dropped(a->n, 1, "it fits no combination with the other points of its time");
     kap_free(a->matches);
     kap_free(a->indices);
     kap_free(a->tried);

@@ -93,8 +93,12 @@ static bool rate_of_point(struct kap_node *n, const struct state *s, struct grou
         return false;
     }
     const double value = v->type == KAP_INT ? (double)v->i : v->f;
-    if (!g->has || g->time_ns != p->time_ns)
-        return rate(s, g, value, p->time_ns, ret);
+    if (!g->has || g->time_ns != p->time_ns) {
+        const bool has_rate = rate(s, g, value, p->time_ns, ret);
+        if (!has_rate && s->of_batches)
+            kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drops);
+        return has_rate;
+    }
     g->value = value;
     kap_node_error(n, p->group, "cannot perform derivative: elaspsed time was 0");
     return false;
@@ -162,8 +166,10 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
     struct group *g = gs;
     const struct group newest = *g;
     double v;
-    if (s->cfg->across_batches && p->time_ns <= g->before_ns)
+    if (s->cfg->across_batches && p->time_ns <= g->before_ns) {
+        kap_node_note_dropped(n, 1, "it is not newer than the previous batch");
         return;
+    }
     const bool any = rate_of_point(n, s, g, p, &v);
     if (s->cfg->across_batches && newest.has && p->time_ns < newest.time_ns)
         *g = newest;

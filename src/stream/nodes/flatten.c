@@ -91,7 +91,7 @@ static void add(struct kap_node *n, const struct state *s, struct group *g, cons
     g->open = true;
     if (!add_prefix(n, s, p, &name))
         return;
-    const size_t prefix = name.n;
+    const size_t prefix = name.n, expected = (size_t)g->fields.n + p->nfields;
     for (uint32_t i = 0; i < p->nfields; i++) {
         name.n = prefix;
         if (!s->cfg->drop_field_name) {
@@ -107,6 +107,8 @@ static void add(struct kap_node *n, const struct state *s, struct group *g, cons
         }
         kap_field_buf_set(&g->fields, kap_sym(kap_buf_str(&name)), v);
     }
+    if (g->fields.n < expected)
+        kap_node_note_dropped(n, 1, "a value was replaced by another one with the same time and name");
 }
 
 static struct kap_point flat(const struct group *g, struct kap_group *kg)

@@ -51,11 +51,18 @@ static void add_fill(struct state *s, const struct group *g, size_t parent, cons
                           fill_value(s, like->fields[i].v.type));
 }
 
+void join_note_unmatched(struct kap_node *n, size_t points)
+{
+    kap_node_note_dropped(n, points, "another side has no point of its time and group");
+}
+
 /* Makes the fields of what comes out of a set of points; false: an inner join drops it. */
 static bool join_fields(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
 {
-    if (set->size < s->nparents && s->fill == FILL_NONE)
+    if (set->size < s->nparents && s->fill == FILL_NONE) {
+        join_note_unmatched(n, set->size);
         return false;
+    }
     s->fields.n = 0;
     for (size_t i = 0; i < s->nparents; i++) {
         if (set->v[i].kind == KAP_MESSAGE_NONE) {

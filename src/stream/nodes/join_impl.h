@@ -24,7 +24,8 @@ enum join_fill { FILL_NONE, FILL_NULL, FILL_NUMBER };
 
 struct queued {
     int src;
-    bool sent; /* a finer one: it is in its group, and waits here for those of further parents */
+    bool sent;         /* a finer one: it is in its group, and waits here for those of further parents */
+    bool is_unmatched; /* a coarser one: no finer one has met it. Only for explain, and not in snapshots. */
     struct kap_message m;
 };
 
@@ -120,6 +121,7 @@ void join_set_came(struct state *s, struct group *g, size_t src, int64_t time_ns
 
 /* --- join_emit.c --- */
 
+void join_note_unmatched(struct kap_node *n, size_t points);
 void join_set_emit(struct kap_node *n, struct state *s, struct group *g, const struct set *set);
 
 /* --- join_columns.c --- */

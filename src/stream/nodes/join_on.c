@@ -7,6 +7,8 @@ static void queue_drop(struct kap_node *n, struct state *s, struct queue *q, siz
     if (from == to)
         return;
     for (size_t i = from; i < to; i++) {
+        if (q->v[i].is_unmatched)
+            join_note_unmatched(n, q->v[i].m.kind == KAP_MESSAGE_BATCH ? q->v[i].m.batch->n : 1);
         s->held_bytes -= (int64_t)q->v[i].m.bytes;
         kap_message_done(n, &q->v[i].m);
     }
@@ -19,7 +21,8 @@ static void queue_pop(struct kap_node *n, struct state *s, struct queue *q, size
     queue_drop(n, s, q, 0, count);
 }
 
-static void queue_push(struct state *s, struct queue *q, const struct queued *item)
+/* Returns its copy in the queue, which is valid until the queue changes. */
+static struct queued *queue_push(struct state *s, struct queue *q, const struct queued *item)
 {
     const int64_t t_ns = queued_time(s, item);
     size_t at = q->n;
@@ -29,6 +32,7 @@ static void queue_push(struct state *s, struct queue *q, const struct queued *it
         at--;
     memmove(q->v + at + 1, q->v + at, (q->n++ - at) * sizeof *q->v);
     q->v[at] = *item;
+    return &q->v[at];
 }
 
 /* The first of that time or a later one. */
@@ -99,8 +103,9 @@ static bool is_awaited(const struct group *g, int64_t t_ns, int src)
 }
 
 /* Of several coarser ones of one parent and time the first one is joined. */
-static void put_coarse(struct kap_node *n, struct state *s, const struct queued *fine, const struct queued *coarse)
+static void put_coarse(struct kap_node *n, struct state *s, const struct queued *fine, struct queued *coarse)
 {
+    coarse->is_unmatched = false;
     if (is_awaited(kap_node_group_state(n, kap_message_group(&fine->m)), queued_time(s, fine), coarse->src))
         put(n, s, fine, coarse);
 }
@@ -176,7 +181,7 @@ static void match_fine(struct kap_node *n, struct state *s, struct on_group *o, 
     kap_message_done(n, &q->m);
 }
 
-static void match_coarse(struct kap_node *n, struct state *s, struct on_group *o, const struct queued *q)
+static void match_coarse(struct kap_node *n, struct state *s, struct on_group *o, struct queued *q)
 {
     const int64_t t_ns = queued_time(s, q);
     const size_t first = queue_find(s, &o->fine, t_ns);
@@ -239,13 +244,13 @@ void join_on_match(struct kap_node *n, struct state *s, size_t src, struct kap_m
     o->low_ns[src] = queued_time(s, &q);
     pass_idle(n, s, o);
     const bool is_fine = kap_message_group(&m)->dims->n > s->cfg->on.n;
-    if (!is_fine)
-        queue_push(s, &o->coarse, &q);
+    q.is_unmatched = !is_fine;
+    struct queued *coarse = is_fine ? NULL : queue_push(s, &o->coarse, &q);
     const int64_t low_ns = send_unmatched(n, s, o);
     if (is_fine)
         match_fine(n, s, o, &q, low_ns);
     else
-        match_coarse(n, s, o, &q);
+        match_coarse(n, s, o, coarse);
     if (low_ns > INT64_MIN + s->cfg->tolerance_ns)
         queue_pop(n, s, &o->coarse, queue_find(s, &o->coarse, low_ns - s->cfg->tolerance_ns));
 }

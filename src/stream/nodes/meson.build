@@ -92,4 +92,5 @@ sources += files(
     'union_order.c',
     'where.c',
     'window.c',
+    'zero.c',
 )

@@ -1,11 +1,15 @@
 #include "stream/nodes/reduce.h"
 #include "base/mem.h"
+#include "stream/nodes/zero.h"
 #include "stream/runtime/columns.h"
 
 #include <math.h>
 
 /* 1 kept points one by one, 2 had no further names in top and bottom, 3 did not know late points in elapsed. */
 enum { SNAPSHOT_VERSION = 4 };
+
+#define IS_NAN "its value is NaN"
+#define NO_RESULT "the function needs more points with earlier times"
 
 void kap_results_add(struct kap_results *r, struct kap_reduced v)
 {
@@ -20,6 +24,7 @@ enum kap_status kap_reduce_open(struct kap_node *n, void *state, struct kap_erro
     s->r = s->cfg->reducer;
     s->field = kap_sym(s->cfg->field);
     s->as = kap_sym(s->cfg->as);
+    s->needs_type = s->r->has_typed_zero && kap_zero_needs_type(kap_node_graph(n));
     if (s->r->selector) {
         kap_columns_pass(kap_node_graph(n), &s->keep, s->as);
         kap_columns_add(&s->keep, s->field);
@@ -253,6 +258,8 @@ static void emit_results(struct kap_node *n, struct kap_reduce_state *s, struct 
     } else if (s->results.n == 1) {
         const struct kap_point q = result_point(s, g, kg, &s->results.v[0]);
         kap_emit_point(n, &q);
+    } else if (s->r->transform) {
+        kap_node_note_dropped(n, 1, NO_RESULT);
     }
 }
 
@@ -297,8 +304,10 @@ void kap_reduce_point(struct kap_node *n, void *state, void *gs, const struct ka
         g->name = p->name;
     }
     const struct kap_value *v = kap_point_field(p, s->field);
-    if (is_undefined(s, v))
+    if (is_undefined(s, v)) {
+        kap_node_note_dropped(n, 1, IS_NAN);
         return;
+    }
     if (g->type == KAP_MISSING && !realize(n, s, g, v, p->group))
         return;
     add(n, s, g, v, p, "failed to aggregate point");
@@ -311,6 +320,7 @@ void kap_reduce_begin(struct kap_node *n, void *state, void *gs, const struct ka
     const struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
     start(g, b->name, b->time_ns);
+    g->previous_type = g->type;
     reset(g, b->time_ns);
     if (s->r->transform) {
         g->name = b->name; /* a union has batches of several measurements */
@@ -325,8 +335,10 @@ void kap_reduce_batch_point(struct kap_node *n, void *state, void *gs, const str
     struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
     const struct kap_value *v = kap_point_field(p, s->field);
-    if (is_undefined(s, v))
+    if (is_undefined(s, v)) {
+        kap_node_note_dropped(n, 1, IS_NAN);
         return;
+    }
     if (g->type == KAP_MISSING && !realize(n, s, g, v, p->group))
         return;
     add(n, s, g, v, p, s->r->transform ? "failed to aggregate batch point" : "failed to aggregate point in batch");
@@ -335,10 +347,26 @@ void kap_reduce_batch_point(struct kap_node *n, void *state, void *gs, const str
         return;
     s->results.n = 0;
     s->r->emit(g->acc, s->cfg, &s->results);
-    if (s->results.n != 1)
+    if (s->results.n != 1) {
+        kap_node_note_dropped(n, 1, NO_RESULT);
         return;
+    }
     const struct kap_point q = result_point(s, g, p->group, &s->results.v[0]);
     kap_emit_batch_point(n, &q);
+}
+
+/* The result over no values. Its type is that of the group's previous batch: the types of other groups may be in another lane. */
+static void emit_empty(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g, struct kap_group *kg)
+{
+    g->type = s->r->has_typed_zero ? g->previous_type : KAP_FLOAT;
+    if (g->type == KAP_MISSING)
+        g->type = kap_zero_find_type(n, kg, s->field);
+    if (g->type == KAP_MISSING && s->needs_type) {
+        kap_node_note_dropped(n, 1, "the batch is empty, and the type of its 0 for InfluxDB is not known yet");
+        return;
+    }
+    s->r->reset(g->acc, s->cfg, g->type == KAP_MISSING ? KAP_FLOAT : g->type);
+    emit(n, s, g, kg);
 }
 
 void kap_reduce_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
@@ -352,8 +380,8 @@ void kap_reduce_end(struct kap_node *n, void *state, void *gs, const struct kap_
     if (g->size == 0 && !s->r->empty_ok)
         return;
     if (g->type == KAP_MISSING) {
-        g->type = KAP_FLOAT;
-        s->r->reset(g->acc, s->cfg, KAP_FLOAT);
+        emit_empty(n, s, g, b->group);
+        return;
     }
     emit(n, s, g, b->group);
 }
@@ -368,6 +396,10 @@ static bool begin_column(const struct kap_reduce_state *s, struct kap_reduce_gro
     start(g, b->name, b->time_ns);
     reset(g, b->time_ns);
     kap_ring_done(&g->ring);
+    if (s->r->has_typed_zero) { /* for the next batch, also after a snapshot */
+        g->type = col->type;
+        s->r->reset(g->acc, s->cfg, col->type);
+    }
     return true;
 }
 

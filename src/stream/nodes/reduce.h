@@ -58,8 +58,9 @@ struct kap_column {
 struct kap_reducer {
     const char *name;
     unsigned accepts;
-    bool empty_ok;  /* has a result over no values */
-    bool takes_all; /* of the values only that they are there: also NaN */
+    bool empty_ok;       /* has a result over no values */
+    bool has_typed_zero; /* that result has the type of the field */
+    bool takes_all;      /* of the values only that they are there: also NaN */
     bool selector, transform;
     bool reads_tags; /* results carry the tags of points */
     /* a selector whose choice is known only at the end: points are kept in a ring, choose() returns the one */
@@ -91,6 +92,7 @@ struct kap_reduce_state {
     const struct kap_reduce_config *cfg;
     const struct kap_reducer *r;
     const struct kap_sym *field, *as;
+    bool needs_type; /* see kap_zero_needs_type() */
     struct kap_columns keep;
     struct kap_results results;
     struct kap_field_buf fields;
@@ -100,6 +102,7 @@ struct kap_reduce_group {
     const struct kap_sym *name;
     int64_t time_ns;
     enum kap_type type;          /* MISSING: no usable value yet */
+    enum kap_type previous_type; /* within a batch: `type` of the batch before */
     size_t size;                 /* of the batch */
     struct kap_field_buf chosen; /* of a selector, with its strings */
     struct kap_buf text;

@@ -52,6 +52,8 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
 {
     if (keep(n, gs, p->time_ns))
         kap_emit_batch_point(n, p);
+    else
+        kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drops);
 }
 
 static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)

@@ -57,6 +57,7 @@ static const struct kap_reducer reducer = {
     .name = "sum",
     .accepts = KAP_ACCEPT_NUMBERS,
     .empty_ok = true,
+    .has_typed_zero = true,
     .reset = reset,
     .add = add,
     .to_floats = to_floats,
@@ -69,4 +70,6 @@ static const struct kap_reducer reducer = {
 };
 
 KAP_REDUCE_NODE(sum, "sum", KAP_EDGE_STREAM, "(field string)", kap_reduce_args,
-                "The sum of the values of a field, of the field's type; 0 over no values.");
+                "The sum of the values of a field, of the field's type; 0 over no values. Until a group has had a "
+                "value, the type is that in the window above `where`. If it is still unknown, the 0 is a float, or is "
+                "left out if it would go to `influxDBOut` and to no alert.");

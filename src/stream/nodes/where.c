@@ -39,19 +39,26 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_lambda_state_free(((struct group *)gs)->lambda);
 }
 
-static bool passes(struct kap_node *n, struct state *s, struct group *gs, const struct kap_point *p)
+#define IS_FALSE "the condition was false"
+
+/* The edges count the points of a stream that are dropped, but not those within a batch. */
+static inline bool passes(struct kap_node *n, struct state *s, struct group *gs, const struct kap_point *p,
+                          bool in_batch)
 {
     struct kap_error err;
     bool pass = false;
-    if (kap_node_predicate(n, s->lambda, gs->lambda, p, &pass, &err) == KAP_OK)
-        return pass;
-    kap_node_error(n, p->group, "error while evaluating expression: %s", err.msg);
-    return false;
+    if (kap_node_predicate(n, s->lambda, gs->lambda, p, &pass, &err) != KAP_OK) {
+        kap_node_error(n, p->group, "error while evaluating expression: %s", err.msg);
+        return false;
+    }
+    if (in_batch && !pass)
+        kap_node_note_dropped(n, 1, IS_FALSE);
+    return pass;
 }
 
 static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (passes(n, state, gs, p))
+    if (passes(n, state, gs, p, false))
         kap_emit_point(n, p);
     else
         kap_emit_progress(n, &(struct kap_progress){ p->time_ns, p->group });
@@ -79,7 +86,7 @@ static void begin(struct kap_node *n, void *state, void *gs, const struct kap_ba
 
 static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (passes(n, state, gs, p))
+    if (passes(n, state, gs, p, true))
         kap_emit_batch_point(n, p);
 }
 
@@ -118,7 +125,7 @@ static void needs(const struct kap_graph_node *node, struct kap_columns *c)
 }
 
 static const struct kap_node_run run = {
-    .drops = "the condition was false",
+    .drops = IS_FALSE,
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = open_where,

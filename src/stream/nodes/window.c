@@ -2,7 +2,13 @@
  *
  * By time with every > 0 a window is [oldest, emit time): it is emitted when a point at or past the emit time arrives,
  * before that point goes in. With every 0 it is (oldest, now]: emitted at each point, the point included. Points stay
- * in the order of their arrival, late ones too; what is too old goes from the oldest end only. */
+ * in the order of their arrival, late ones too; what is too old goes from the oldest end only.
+ *
+ * Two kinds of points are left out as errors: those from long before the window (is_imported), and those of a clock that is ahead
+ * and would close the window for other hosts (is_premature). Both depend only on the group's state and on kap_node_now(), so
+ * replicas agree. The usual point reaches neither test. */
+#include "stream/nodes/window.h"
+
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/window_ring.h"
@@ -10,6 +16,8 @@
 
 /* 1 kept points one by one, 2 did not know windows that were emitted early, 3 not what came late for them. */
 enum { SNAPSHOT_VERSION = 4 };
+
+#define BETWEEN_WINDOWS "it lies between two windows, as they are shorter than their interval"
 
 struct config {
     int64_t period_ns, every_ns;
@@ -24,16 +32,30 @@ struct state {
     const struct kap_sym *nameless; /* name of a window before its first point */
     struct kap_windows *windows;    /* in rows(): what is emitted goes there; else NULL */
     int64_t span_ns;                /* at most so long after a point the window is due that it is in */
+    uint64_t late_ns;               /* a point is late if it is older than the end of the window by more than this */
+    uint64_t back_ns;               /* up to this far before the end, a point is neither late nor far back */
+    uint64_t jump_ns;               /* a point that is this far past the end may be of a clock that is ahead */
+    const struct kap_sym *host;
+    bool has_gaps;   /* every is longer than period */
+    bool is_shifted; /* the task moves times, so a time ahead of the clock may be right */
 };
 
 struct group {
     bool started;
     bool early; /* the window that is due was emitted before a point came that is past it */
     const struct kap_sym *name;
-    bool late_stay; /* points behind the first old_n came when their window had been emitted early */
+    bool late_stay; /* points behind the first old_n came when their window had been emitted early or by a barrier */
     size_t old_n;
-    int64_t next_emit_ns;     /* by time */
-    int64_t count, next_emit; /* by count */
+    int64_t next_emit_ns; /* by time */
+    union {               /* snapshots have these two numbers for both kinds of windows */
+        struct {          /* by count */
+            int64_t count, next_emit;
+        };
+        struct {                 /* by time */
+            int64_t runs_ahead;  /* not 0: the window follows a clock that is ahead */
+            int64_t set_back_ns; /* by the clock: when it was last taken back from such a clock; 0: never */
+        };
+    };
     struct kap_ring ring;
     size_t charged;
 };
@@ -63,6 +85,14 @@ static enum kap_status open_window(struct kap_node *n, void *state, struct kap_e
     const int64_t fill_ns = s->cfg->fill_period ? s->cfg->period_ns : 0;
     if (__builtin_add_overflow(s->cfg->every_ns, fill_ns, &s->span_ns))
         s->span_ns = INT64_MAX;
+    s->late_ns = (uint64_t)KAP_MAX(s->cfg->period_ns, s->span_ns);
+    s->jump_ns = s->cfg->every_ns < KAP_AHEAD_NS ? (uint64_t)KAP_AHEAD_NS - (uint64_t)s->cfg->every_ns : 0;
+    s->back_ns = KAP_MIN(s->late_ns, (uint64_t)s->span_ns + (uint64_t)KAP_AHEAD_NS);
+    s->host = kap_sym_c("host");
+    s->has_gaps = s->cfg->every_ns > s->cfg->period_ns;
+    const struct kap_graph *graph = kap_node_graph(n)->graph;
+    for (size_t i = 0; i < graph->n; i++)
+        s->is_shifted |= graph->nodes[i]->type->run && graph->nodes[i]->type->run->moves_times;
     return KAP_OK;
 }
 
@@ -95,11 +125,15 @@ static int64_t plus(int64_t t_ns, int64_t d_ns)
     return !__builtin_add_overflow(t_ns, d_ns, &sum_ns) ? sum_ns : d_ns < 0 ? INT64_MIN : INT64_MAX;
 }
 
-static void start(const struct config *c, struct group *g, const struct kap_sym *name, int64_t t_ns)
+static void start(const struct kap_node *n, const struct config *c, struct group *g, const struct kap_sym *name,
+                  int64_t t_ns)
 {
     g->started = true;
     g->name = name;
-    g->next_emit = c->fill_period ? c->period_count : c->every_count;
+    if (c->period_ns)
+        g->runs_ahead = kap_node_ahead(n, t_ns);
+    else
+        g->next_emit = c->fill_period ? c->period_count : c->every_count;
     if (!c->fill_period) {
         g->next_emit_ns = plus(t_ns, c->every_ns);
         if (c->align)
@@ -142,6 +176,26 @@ static void pop_before(struct group *g, int64_t oldest_ns)
     g->late_stay = false;
 }
 
+/* The same where windows have gaps: counts the points between the previous window and this one. */
+static __attribute__((noinline)) void pop_gap(struct kap_node *n, const struct config *c, struct group *g)
+{
+    const bool late_stay = g->late_stay;
+    pop_before(g, plus(g->next_emit_ns, -c->every_ns));
+    const size_t before = g->ring.n;
+    g->late_stay = late_stay;
+    pop_before(g, plus(g->next_emit_ns, -c->period_ns));
+    kap_node_note_dropped(n, before - g->ring.n, BETWEEN_WINDOWS);
+}
+
+static inline void emit_due(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg)
+{
+    if (s->has_gaps)
+        pop_gap(n, s->cfg, g);
+    else
+        pop_before(g, plus(g->next_emit_ns, -s->cfg->period_ns));
+    emit(n, s, g, kg, g->next_emit_ns);
+}
+
 /* The time has come to t_ns: emits the window if it is due. */
 static void pass_time(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg, int64_t t_ns)
 {
@@ -156,43 +210,126 @@ static void pass_time(struct kap_node *n, struct state *s, struct group *g, stru
         g->next_emit_ns = t_ns;
         return;
     }
-    if (!early) {
-        pop_before(g, plus(g->next_emit_ns, -c->period_ns));
-        emit(n, s, g, kg, g->next_emit_ns);
-    }
+    if (!early)
+        emit_due(n, s, g, kg);
     /* Counted from now, not from the last emission: windows that were missed are skipped. */
     g->next_emit_ns = plus(t_ns, c->every_ns);
     if (c->align)
         g->next_emit_ns = kap_time_truncate(g->next_emit_ns, c->every_ns);
 }
 
+/* ---- points with unusual times ---- */
+
+static inline bool is_later_by(int64_t a_ns, int64_t b_ns, uint64_t by_ns)
+{
+    return a_ns > b_ns && (uint64_t)a_ns - (uint64_t)b_ns > by_ns;
+}
+
 /* So much older than the window that is due that its time may have been a mistake. */
 static inline bool is_far_back(const struct state *s, const struct group *g, int64_t t_ns)
 {
-    return __builtin_expect(t_ns < g->next_emit_ns && (uint64_t)g->next_emit_ns - (uint64_t)t_ns >
-                                                          (uint64_t)s->span_ns + (uint64_t)KAP_AHEAD_NS,
-                            0);
+    return is_later_by(g->next_emit_ns, t_ns, (uint64_t)s->span_ns + (uint64_t)KAP_AHEAD_NS);
+}
+
+/* False: the time is within the window or soon after it. */
+static inline bool is_unusual(const struct state *s, const struct group *g, int64_t t_ns)
+{
+    if (t_ns < g->next_emit_ns)
+        return __builtin_expect((uint64_t)g->next_emit_ns - (uint64_t)t_ns > s->back_ns, 0);
+    return __builtin_expect((uint64_t)t_ns - (uint64_t)g->next_emit_ns >= s->jump_ns, 0);
+}
+
+/* The time is long before the window. It is also long ago, so a fast clock of another host is not the cause. */
+static bool is_imported(const struct kap_node *n, const struct state *s, const struct group *g, int64_t t_ns)
+{
+    return is_later_by(g->next_emit_ns, t_ns, s->late_ns + (uint64_t)KAP_AHEAD_NS) &&
+           is_later_by(kap_node_now(n), t_ns, KAP_AHEAD_NS);
+}
+
+/* A point of the window has arrived after a much newer one. */
+static bool has_two_clocks(struct state *s, const struct group *g, struct kap_group *kg)
+{
+    struct kap_point p = { .name = g->name, .group = kg };
+    int64_t previous_ns = INT64_MIN;
+    for (struct kap_ring_iter it = kap_ring_begin(&g->ring); kap_ring_next(&g->ring, &it, &s->fields, &p);) {
+        if (is_later_by(previous_ns, p.time_ns, KAP_AHEAD_NS))
+            return true;
+        previous_ns = p.time_ns;
+    }
+    return false;
+}
+
+/* The time is past the end of the window. True: it is ahead of the clock, and other hosts may still send points for the window.
+ * A group that has only the wrong clock must follow it, or it would get no results. `tags` are those of the point, or NULL. */
+static bool is_premature(const struct kap_node *n, struct state *s, const struct group *g, struct kap_group *kg,
+                         const struct kap_tags *tags, int64_t t_ns)
+{
+    if (s->is_shifted || !kap_node_ahead(n, t_ns))
+        return false;
+    const int64_t now_ns = kap_node_now(n);
+    if (g->set_back_ns && !is_later_by(now_ns, g->set_back_ns, KAP_AHEAD_NS))
+        return is_later_by(t_ns, plus(g->next_emit_ns, -s->span_ns), KAP_AHEAD_NS);
+    const bool is_one_host = kap_group_has_dim(kg, s->host) || (tags && kap_tags_eq(tags, kg->tags));
+    if (is_one_host || is_later_by(now_ns, g->next_emit_ns, KAP_AHEAD_NS))
+        return false;
+    const int64_t last_ns = g->ring.n ? kap_ring_last_time(&g->ring) : plus(g->next_emit_ns, -s->span_ns);
+    const bool jumps = !g->runs_ahead && !kap_node_ahead(n, last_ns) && is_later_by(t_ns, last_ns, KAP_AHEAD_NS);
+    return jumps || has_two_clocks(s, g, kg);
+}
+
+static void report_ahead(struct kap_node *n, const struct kap_group *kg)
+{
+    kap_node_error(n, kg, "dropped a point that is dated more than ten minutes ahead of the clock and of its group");
 }
 
 /* Takes the time back from points that are dated ahead of the clock, and them out. */
-static __attribute__((noinline)) void set_back(struct kap_node *n, struct state *s, struct group *g,
-                                               const struct kap_point *p)
+static void set_back(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
 {
     const struct config *c = s->cfg;
-    if (!kap_was_ahead(n, g->next_emit_ns - s->span_ns, p->time_ns))
-        return;
     struct kap_ring kept = { .chunks = g->ring.chunks }; /* a reader has to begin again */
     struct kap_point q = { .name = g->name, .group = p->group };
     for (struct kap_ring_iter it = kap_ring_begin(&g->ring); kap_ring_next(&g->ring, &it, &s->fields, &q);)
-        if (!kap_was_ahead(n, q.time_ns, p->time_ns))
+        if (kap_was_ahead(n, q.time_ns, p->time_ns))
+            report_ahead(n, p->group);
+        else
             kap_ring_push(&kept, &q, &s->keep);
     kap_ring_done(&g->ring);
     g->ring = kept;
     g->early = g->late_stay = false;
+    g->runs_ahead = kap_node_ahead(n, p->time_ns);
+    g->set_back_ns = kap_node_now(n);
     g->next_emit_ns = plus(p->time_ns, c->every_ns);
     if (c->align)
         g->next_emit_ns = kap_time_truncate(g->next_emit_ns, c->every_ns);
 }
+
+static void note_late(struct kap_node *n)
+{
+    kap_node_note_late(n, "it is older than the open window, and was added to it");
+}
+
+/* False: the point is left out. */
+static __attribute__((noinline)) bool admit_unusual(struct kap_node *n, struct state *s, struct group *g,
+                                                    const struct kap_point *p)
+{
+    if (p->time_ns >= g->next_emit_ns) {
+        if (is_premature(n, s, g, p->group, p->tags, p->time_ns)) {
+            report_ahead(n, p->group);
+            return false;
+        }
+        g->runs_ahead = kap_node_ahead(n, p->time_ns);
+    } else if (is_far_back(s, g, p->time_ns) && kap_was_ahead(n, plus(g->next_emit_ns, -s->span_ns), p->time_ns)) {
+        set_back(n, s, g, p);
+    } else if (is_imported(n, s, g, p->time_ns)) {
+        kap_node_error(n, p->group, "dropped a point that is more than ten minutes older than the open window");
+        return false;
+    } else if (is_later_by(g->next_emit_ns, p->time_ns, s->late_ns)) {
+        note_late(n);
+    }
+    return true;
+}
+
+/* ---- messages ---- */
 
 static void by_count(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
 {
@@ -201,6 +338,8 @@ static void by_count(struct kap_node *n, struct state *s, struct group *g, const
     if (g->ring.n > (size_t)c->period_count)
         kap_ring_pop(&g->ring, g->ring.n - (size_t)c->period_count);
     if (++g->count == g->next_emit) {
+        if (c->every_count > c->period_count && g->count > c->period_count)
+            kap_node_note_dropped(n, (size_t)(c->every_count - c->period_count), BETWEEN_WINDOWS);
         g->next_emit += c->every_count;
         emit(n, s, g, p->group, p->time_ns);
     }
@@ -211,11 +350,11 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
     struct state *s = state;
     struct group *g = gs;
     if (!g->started)
-        start(s->cfg, g, p->name, p->time_ns);
+        start(n, s->cfg, g, p->name, p->time_ns);
     else if (g->name == s->nameless)
         g->name = p->name;
-    if (s->cfg->period_ns && is_far_back(s, g, p->time_ns))
-        set_back(n, s, g, p);
+    if (s->cfg->period_ns && is_unusual(s, g, p->time_ns) && !admit_unusual(n, s, g, p))
+        return;
     if (s->cfg->period_ns == 0) {
         by_count(n, s, g, p);
     } else if (s->cfg->every_ns == 0) {
@@ -277,11 +416,14 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
         const uint8_t i = r->at[k];
         const int64_t time_ns = r->points->time_ns[i];
         if (!g->started)
-            start(s->cfg, g, name, time_ns);
+            start(n, s->cfg, g, name, time_ns);
         else if (g->name == s->nameless)
             g->name = name;
-        if (is_far_back(s, g, time_ns))
-            break;
+        if (is_unusual(s, g, time_ns)) {
+            if (time_ns >= g->next_emit_ns || is_far_back(s, g, time_ns))
+                break;
+            note_late(n);
+        }
         windows.k = k;
         if (time_ns >= g->next_emit_ns) {
             pass_time(kap_rows_turn(n, r, k), s, g, r->points->groups[i], time_ns);
@@ -308,10 +450,41 @@ static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_
         kap_emit_barrier(n, b);
         return;
     }
+    const bool opens_window = g->started ? b->time_ns >= g->next_emit_ns && !g->early : !s->cfg->fill_period;
     if (!g->started)
-        start(s->cfg, g, b->group->dims->name ? b->group->dims->name : s->nameless, b->time_ns);
+        start(n, s->cfg, g, b->group->dims->name ? b->group->dims->name : s->nameless, b->time_ns);
     pass_time(n, s, g, b->group, b->time_ns);
+    if (opens_window && s->cfg->every_ns && !s->has_gaps) { /* for the points that are still under way */
+        g->late_stay = true;
+        g->old_n = g->ring.n;
+    }
     charge(n, g);
+}
+
+/* The number of points in the ring that were in no emitted window. */
+static size_t count_pending(struct state *s, const struct group *g, struct kap_group *kg)
+{
+    const struct config *c = s->cfg;
+    if (c->period_ns == 0) {
+        const bool is_filling = c->fill_period && g->count < c->period_count;
+        return KAP_MIN(g->ring.n, (size_t)(is_filling ? g->count : g->count + c->every_count - g->next_emit));
+    }
+    if (g->late_stay)
+        return g->ring.n - KAP_MIN(g->old_n, g->ring.n);
+    size_t pending = 0;
+    struct kap_point p = { .name = g->name, .group = kg };
+    for (struct kap_ring_iter it = kap_ring_begin(&g->ring);
+         c->every_ns && kap_ring_next(&g->ring, &it, &s->fields, &p);)
+        pending += pending || p.time_ns >= plus(g->next_emit_ns, -c->every_ns);
+    return pending;
+}
+
+static bool delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in)
+{
+    if (gs)
+        kap_node_note_dropped(n, count_pending(state, gs, kg), "its group ended before the window was due");
+    kap_emit_delete_group(n, kg);
+    return true;
 }
 
 /* The window that the next point would let out need not wait for it. Those that follow do: while no points come a window is
@@ -323,10 +496,9 @@ static void pass_progress(struct kap_node *n, void *state, void *gs, struct kap_
     if (!g->started || s->cfg->period_ns == 0 || s->cfg->every_ns == 0)
         return;
     const int64_t due_ns = g->next_emit_ns;
-    if (time_ns >= due_ns && !g->early) {
+    if (time_ns >= due_ns && !g->early && !(is_unusual(s, g, time_ns) && is_premature(n, s, g, kg, NULL, time_ns))) {
         g->early = true;
-        pop_before(g, plus(due_ns, -s->cfg->period_ns));
-        emit(n, s, g, kg, due_ns);
+        emit_due(n, s, g, kg);
         g->late_stay = true;
         g->old_n = g->ring.n;
         charge(n, g);
@@ -339,6 +511,27 @@ static void progress(struct kap_node *n, void *state, void *gs, const struct kap
 {
     kap_progress_groups(n, state, gs, p, pass_progress);
 }
+
+enum kap_type kap_window_find_number_type(const struct kap_node *below, const struct kap_graph_node *window,
+                                          struct kap_group *kg, const struct kap_sym *field)
+{
+    const struct group *g = kap_node_find_state_above(below, window, kg);
+    if (!g)
+        return KAP_MISSING;
+    enum kap_type type = KAP_MISSING;
+    struct kap_field_buf fields = { 0 };
+    struct kap_point p = { .name = g->name, .group = kg };
+    struct kap_ring_iter it = kap_ring_begin(&g->ring);
+    while (type == KAP_MISSING && kap_ring_next(&g->ring, &it, &fields, &p)) {
+        const struct kap_value *v = kap_point_field(&p, field);
+        if (v && (v->type == KAP_INT || v->type == KAP_FLOAT))
+            type = v->type;
+    }
+    kap_field_buf_done(&fields);
+    return type;
+}
+
+/* ---- the descriptor and snapshots ---- */
 
 static int64_t interval_ns(const struct kap_graph_node *node)
 {
@@ -465,6 +658,7 @@ static const struct kap_node_run run = {
     .rows = rows,
     .barrier = barrier,
     .progress = progress,
+    .delete_group = delete_group,
     .interval_ns = interval_ns,
     .span_ns = span_ns,
     .reach = reach,
@@ -479,7 +673,8 @@ const struct kap_node_type kap_node_window = {
     .name = "window",
     .kind = "window",
     .doc = "Collects the latest points of each group and emits them as a batch, by time (period, every) or by number "
-           "(periodCount, everyCount).",
+           "(periodCount, everyCount). A window by time leaves out [imported points and those of wrong "
+           "clocks](../guides/rules.md#late-points-and-wrong-clocks).",
     .signature = "()",
     .wants = KAP_EDGE_ANY, /* a batch is refused by args, in the words users know */
     .provides = KAP_EDGE_BATCH,

@@ -189,6 +189,12 @@ void *kap_node_find_state(const struct kap_node *n, const struct kap_group *g)
     return n->by_index[g->index]->data;
 }
 
+const void *kap_node_find_state_above(const struct kap_node *n, const struct kap_graph_node *above,
+                                      const struct kap_group *g)
+{
+    return kap_node_find_state(&n->shard->nodes[above->index], g);
+}
+
 void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
 {
     if (!n->grouped)
@@ -253,17 +259,37 @@ bool kap_node_next_group(struct kap_node *n, uint32_t *i, struct kap_group **g, 
     return true;
 }
 
-static struct kap_node_reason *reason_of(struct kap_node *n, const char *fmt)
+static struct kap_node_reason *reason_of(struct kap_node *n, size_t list, const char *fmt)
 {
     if (!n->reasons)
-        n->reasons = KAP_ARRAY(struct kap_node_reason, KAP_NODE_REASONS);
+        n->reasons = KAP_ARRAY(struct kap_node_reason, KAP_REASONS_ALL);
+    struct kap_node_reason *v = n->reasons + list;
     for (size_t i = 0; i + 1 < KAP_NODE_REASONS; i++) {
-        if (!n->reasons[i].fmt)
-            n->reasons[i].fmt = fmt;
-        if (n->reasons[i].fmt == fmt)
-            return &n->reasons[i];
+        if (!v[i].fmt)
+            v[i].fmt = fmt;
+        if (v[i].fmt == fmt)
+            return &v[i];
     }
-    return &n->reasons[KAP_NODE_REASONS - 1];
+    return &v[KAP_NODE_REASONS - 1];
+}
+
+static void note_points(struct kap_node *n, size_t list, size_t points, const char *why)
+{
+    struct kap_node_reason *reason = reason_of(n, list, why);
+    reason->count += (int64_t)points;
+    if (!reason->text)
+        reason->text = kap_strdup(why);
+}
+
+void kap_node_note_dropped(struct kap_node *n, size_t points, const char *why)
+{
+    if (points)
+        note_points(n, KAP_REASONS_DROPPED, points, why);
+}
+
+void kap_node_note_late(struct kap_node *n, const char *why)
+{
+    note_points(n, KAP_REASONS_LATE, 1, why);
 }
 
 /* The point that is being worked off, as a line that could be written again; a long one is cut. */
@@ -284,7 +310,7 @@ void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *f
 {
     int64_t missed = 0;
     kap_counter_add(&n->errors, 1);
-    struct kap_node_reason *reason = reason_of(n, fmt);
+    struct kap_node_reason *reason = reason_of(n, KAP_REASONS_ERRORS, fmt);
     reason->count++;
     const bool told = !n->gn->quiet && !n->shard->silent && !kap_node_recovers(n) && kap_log_enabled(KAP_LOG_ERROR) &&
                       kap_log_may(&n->told, kap_node_now(n), &missed);

@@ -52,7 +52,7 @@ struct kap_step {
 };
 
 struct kap_barrier {
-    int64_t time_ns; /* no later message of the group is older */
+    int64_t time_ns; /* an older point of the group that follows is late */
     struct kap_group *group;
 };
 
@@ -283,6 +283,9 @@ void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const st
 /* State of a group at this node; made when missing. Who changes the state of another group than that of the message
  * asks for it here each time: a snapshot that is being taken wants to see it before. */
 void *kap_node_group_state(struct kap_node *n, struct kap_group *g);
+/* The group's state at a node whose batch `n` is processing; a batch never leaves its lane. NULL: there is none. */
+const void *kap_node_find_state_above(const struct kap_node *n, const struct kap_graph_node *above,
+                                      const struct kap_group *g);
 /* All groups with state here, in order of first appearance: uint32_t i = 0; while (kap_node_next_group(...)). */
 bool kap_node_next_group(struct kap_node *n, uint32_t *i, struct kap_group **g, void **gs);
 
@@ -305,6 +308,10 @@ const struct kap_step *kap_node_steps(const struct kap_node *n);
 /* A run-time error: counted, logged with task, node, group (rate-limited, not when quiet); never stops other groups. */
 void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* For explain: counts points that the node leaves out by design, where kap_node_run.drops cannot see them. `why` is a constant. */
+void kap_node_note_dropped(struct kap_node *n, size_t points, const char *why);
+/* The same for a point that came out of order and is not dropped. */
+void kap_node_note_late(struct kap_node *n, const char *why);
 /* A failure that ends the task: it stops executing once the present message is worked off, and shows this text as its
  * error, with the node's name in front. */
 void kap_node_fail(struct kap_node *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -124,11 +124,11 @@ static void close_groups(struct kap_node *n)
 static void close_node(struct kap_node *n)
 {
     kap_watch_free(n);
-    for (size_t i = 0; n->reasons && i < KAP_NODE_REASONS; i++)
+    if (n->opened && n->run->close)
+        n->run->close(n, n->state); /* it may still add reasons */
+    for (size_t i = 0; n->reasons && i < KAP_REASONS_ALL; i++)
         kap_free(n->reasons[i].text);
     kap_free(n->reasons);
-    if (n->opened && n->run->close)
-        n->run->close(n, n->state);
     size_t i = 0;
     void *timer;
     while (n->timers && kap_map_next(n->timers, &i, NULL, &timer))

@@ -53,6 +53,13 @@ struct kap_timer {
 
 /* Errors are counted by kind: by the format that a node passes to kap_node_error(). */
 enum { KAP_NODE_REASONS = 4 };
+/* Dropped and late points are counted in the same way. A node has one array, in which the three lists begin here. */
+enum {
+    KAP_REASONS_ERRORS = 0,
+    KAP_REASONS_DROPPED = KAP_NODE_REASONS,
+    KAP_REASONS_LATE = 2 * KAP_NODE_REASONS,
+    KAP_REASONS_ALL = 3 * KAP_NODE_REASONS,
+};
 struct kap_node_reason {
     const char *fmt; /* identifies the kind; NULL in the last place: all others */
     int64_t count;
@@ -89,7 +96,7 @@ struct kap_node {
     uint64_t search; /* the latest one that came here: see kap_shard.searches */
     struct kap_map *timers;
     struct kap_log_limit told;       /* log lines about errors */
-    struct kap_node_reason *reasons; /* KAP_NODE_REASONS of them; NULL: no error yet */
+    struct kap_node_reason *reasons; /* KAP_REASONS_ALL of them; NULL: none yet */
     kap_counter errors, cardinality, bytes, avg_exec_ns, cpu_ns;
     int64_t timed_ns, timed_calls; /* in the message that is being timed */
     size_t ncounters;

@@ -103,7 +103,9 @@ static struct member *member_new(unsigned workers, int64_t wrong_ns)
     m->services = kap_services_none;
     m->services.ctx = m;
     m->services.clock = &m->clock;
-    const struct kap_engine_options options = { .workers = workers, .clock = &m->clock, .services = &m->services };
+    const struct kap_engine_options options = {
+        .workers = workers, .clock = &m->clock, .services = &m->services, .spread_always = workers > 1
+    };
     OK(kap_engine_new(&options, &m->engine, &err), &err);
     m->services.clock = kap_engine_clock(m->engine);
     kap_engine_begin_order(m->engine, ask, m);
@@ -167,6 +169,28 @@ static void expect_as(struct member *m, struct member *first)
 
 #define FROM "stream|from().measurement('m')"
 #define STATS FROM "|stats(1s)|gather()"
+
+/* The second member is two hours behind with its work, so by its own clock no point is ahead. */
+TEST(all_lanes_judge_wrong_clocks_by_the_time_of_the_entry)
+{
+    static const char script[] = FROM ".groupBy('site')|window().period(3s).every(3s)|sum('v')|gather()";
+    struct member *first = member_with(script, 1, 0), *m = member_with(script, 4, 0);
+    pass_until(m, 2 * KAP_HOUR / KAP_MS);
+    for (int64_t ms = 1000; ms <= 10000; ms += 1000) {
+        KAP_AUTO_BUF struct kap_buf lines = { 0 };
+        for (int site = 0; site < 1000; site++)
+            kap_buf_addf(&lines, "m,site=%d,host=a v=1\nm,site=%d,host=b v=100 %lld\nm,site=%d,host=c v=100 1\n", site,
+                         site, (long long)(START_NS + KAP_HOUR + ms * KAP_MS), site);
+        apply(first, ms, lines.p);
+        settle(first);
+        apply(m, ms, lines.p);
+        settle(m);
+    }
+    expect_as(m, first);
+    assert_non_null(strstr(m->out.p, "10000: m,site=999 sum=3 10000\n"));
+    member_free(first);
+    member_free(m);
+}
 
 TEST(timers_fire_only_with_entries)
 {

@@ -16,8 +16,9 @@ TEST(an_idle_group_gets_a_barrier)
     kap_rig_advance(rig, kap_rig_now(rig) + 1 * MS);
     script_write(rig, "m,g=a v=3 3000\n"); /* older than the barrier */
     script_write(rig, "m,g=a v=4 300002000\n");
-    assert_string_equal(out.p, "point m g=a {g=a} {v=1} 1000\npoint m g=a {g=a} {v=2} 2000\n"
-                               "barrier g=a 300002000\npoint m g=a {g=a} {v=4} 300002000\n");
+    assert_string_equal(out.p,
+                        "point m g=a {g=a} {v=1} 1000\npoint m g=a {g=a} {v=2} 2000\n"
+                        "barrier g=a 300002000\npoint m g=a {g=a} {v=3} 3000\npoint m g=a {g=a} {v=4} 300002000\n");
     kap_rig_free(rig);
 }
 
