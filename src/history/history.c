@@ -1,596 +1,628 @@
-/* The format of a chapter: the version, the base of relative times, and entries. Each entry begins with its length and
- * kind. Some entries contain names that changes of one alert node, or deliveries to one handler, have in common. Other
- * entries refer to these by their number in the chapter. */
 #include "history/history.h"
 
-#include "base/data/binary.h"
+#include "history/alert_counts.h"
+#include "history/message_texts.h"
+#include "history/chapters.h"
+#include "history/locator.h"
+
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/lock.h"
+#include "base/log.h"
+#include "base/map.h"
 #include "base/mem.h"
-#include "base/uuid.h"
 
-#include <stdio.h>
+#include <stdatomic.h>
 
-enum { CHAPTER_VERSION = 3, COPY = 128 /* in place of a version */ };
-#define CHAPTER_NS (250 * KAP_MS)
-enum { CHAPTER_BYTES = 256 << 10, KEPT_BYTES = 64 << 10 /* of its memory are kept for the next one */ };
-enum kind { NODE = 1, HANDLER, CHANGE, DELIVERY }; /* of an entry */
+enum { HOURS = KAP_HISTORY_HOURS, ANSWER_BYTES = 1000 };
+enum { RECORD_VERSION = 2 };
+enum { LONG = 255 };
+enum record { NOTE = 3, PAST = 4, PROBLEM = 5, MESSAGE = 6 };
+enum { NOTES_MAX = 256 }; /* maximum number of lines waiting to be written */
 
-/* A cache of names that the chapter already contains: the latest of each slot. */
-enum { SLOTS = 64 };
-struct known {
-    uint32_t number;     /* 0: none */
-    struct kap_buf mark; /* identifies the names */
+struct notes { /* log lines about the cluster, queued because the thread that logs must not wait */
+    kap_mutex lock;
+    struct kap_buf lines; /* length-prefixed */
+    size_t n;
+};
+
+struct hour {
+    int64_t number; /* since the epoch */
+    uint32_t sent, given_up;
+};
+
+struct handler_stats { /* statistics of a handler on this member */
+    char *topic, *handler;
+    struct kap_attempt_result last;
+    char *answer, *error;
+    int64_t failing_ns;
+    struct hour hours[HOURS];
 };
 
 struct kap_history {
-    struct kap_journal *journal, *copies;
-    kap_uuid self;
-    kap_mutex lock; /* all below */
-    struct kap_buf chapter;
-    size_t entry;                /* position of the latest entry */
-    int64_t first_ns, latest_ns; /* wall clock */
-    int64_t data_ns;             /* of its first entry */
-    struct known nodes[SLOTS], handlers[SLOTS];
-    uint32_t nnames;
-    struct kap_buf mark; /* scratch */
+    const struct kap_clock *clock;
+    struct kap_journal *journal;                                                  /* NULL: no history */
+    struct kap_journal *texts, *copied_deliveries, *copied_texts, *copied_places; /* each may be NULL */
+    bool journal_fails;             /* its last flush failed, which was logged */
+    struct kap_chapters *chapters;  /* in the journal; NULL: no history */
+    struct kap_message_texts *sent; /* NULL: texts are not stored */
+    struct kap_alert_counts *counts;
+    struct kap_history_listener listener;
+    struct kap_incidents *incidents;
+    kap_mutex locator_lock;
+    struct kap_locator *locator; /* NULL: the places of alerts are not looked for */
+    struct notes notes;
+    kap_mutex lock; /* for the scratch buffer and the handlers */
+    struct kap_buf scratch;
+    struct kap_map *handlers;     /* by topic and handler */
+    struct handler_stats *latest; /* the result of the latest search, as the next one is often for the same handler */
 };
 
-/* --- writing; with the lock held --- */
+/* --- notes --- */
 
-static char *begin_entry(struct kap_history *h, enum kind kind, size_t room)
+/* Short strings, which are the most frequent, have a length of one byte. */
+static void put(struct kap_snap *w, struct kap_str s)
 {
-    h->entry = h->chapter.n;
-    char *to = kap_buf_reserve(&h->chapter, sizeof(uint32_t) + 1 + room) + sizeof(uint32_t);
-    *to++ = (char)kind;
-    return to;
-}
-
-static void end_entry(struct kap_history *h, const char *to)
-{
-    const size_t end = (size_t)(to - h->chapter.p);
-    const uint32_t n = (uint32_t)(end - h->entry - sizeof n);
-    memcpy(h->chapter.p + h->entry, &n, sizeof n);
-    h->chapter.n = end;
-}
-
-static void end_chapter(struct kap_history *h)
-{
-    if (h->chapter.n == 0)
-        return;
-    kap_journal_add(h->journal, h->latest_ns, kap_buf_str(&h->chapter));
-    if (h->chapter.n < KEPT_BYTES && h->chapter.cap > KEPT_BYTES)
-        kap_buf_done(&h->chapter);
-    kap_buf_reset(&h->chapter);
-    for (size_t i = 0; i < SLOTS; i++)
-        h->nodes[i].number = h->handlers[i].number = 0;
-    h->nnames = 0;
-}
-
-/* Begins a new chapter if necessary. An entry of a very different time, as after a jump of the clock, begins one too: a
- * chapter is found and deleted by the time of its newest entry. */
-static void prepare_chapter(struct kap_history *h, int64_t at_ns, int64_t data_ns)
-{
-    if (h->chapter.n > CHAPTER_BYTES || at_ns > h->first_ns + CHAPTER_NS || at_ns < h->first_ns - CHAPTER_NS)
-        end_chapter(h);
-    h->latest_ns = h->chapter.n ? KAP_MAX(at_ns, h->latest_ns) : at_ns;
-    if (h->chapter.n > 0)
-        return;
-    h->first_ns = at_ns;
-    h->data_ns = data_ns;
-    char *to = kap_buf_reserve(&h->chapter, 1 + 2 * KAP_U64_BYTES);
-    *to++ = CHAPTER_VERSION;
-    h->chapter.n = (size_t)(kap_put_i64(kap_put_i64(to, at_ns), data_ns) - h->chapter.p);
-}
-
-/* Whether the chapter contains the names of h->mark. If not, the caller writes them. */
-static bool knows(struct kap_history *h, struct known *k)
-{
-    if (k->number && kap_str_eq(kap_buf_str(&k->mark), kap_buf_str(&h->mark)))
-        return true;
-    const struct kap_buf old = k->mark;
-    k->mark = h->mark;
-    h->mark = old;
-    k->number = ++h->nnames;
-    return false;
-}
-
-static char *put_word(char *to, uint32_t u)
-{
-    return (char *)memcpy(to, &u, sizeof u) + sizeof u;
-}
-
-static size_t room_for(const struct kap_str *texts, size_t n)
-{
-    size_t room = n * KAP_U64_BYTES;
-    for (size_t i = 0; i < n; i++)
-        room += texts[i].n;
-    return room;
-}
-
-static char *put_all(char *to, const struct kap_str *texts, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        to = kap_put_str(to, texts[i]);
-    return to;
-}
-
-static uint32_t number_of_node(struct kap_history *h, const struct kap_listed_alert *a)
-{
-    const struct kap_str texts[] = { a->task, a->node, a->name };
-    const uint32_t ntags = a->tags ? a->tags->n : 0;
-    struct known *k = &h->nodes[a->topics[0]->id % SLOTS];
-    kap_buf_reset(&h->mark);
-    char *to = kap_buf_reserve(&h->mark,
-                               room_for(texts, KAP_COUNT(texts)) + (2 + ntags + a->nfields) * sizeof(uint32_t));
-    to = put_word(put_word(to, a->topics[0]->id), ntags);
-    for (uint32_t i = 0; i < ntags; i++)
-        to = put_word(to, a->tags->v[i].key->id);
-    for (size_t i = 0; i < a->nfields; i++)
-        to = put_word(to, a->fields[i].key->id);
-    h->mark.n = (size_t)(put_all(to, texts, KAP_COUNT(texts)) - h->mark.p);
-    if (knows(h, k))
-        return k->number;
-
-    size_t room = room_for(texts, KAP_COUNT(texts)) + (3 + ntags + a->nfields) * KAP_U64_BYTES + a->topics[0]->n;
-    for (uint32_t i = 0; i < ntags; i++)
-        room += a->tags->v[i].key->n;
-    for (size_t i = 0; i < a->nfields; i++)
-        room += a->fields[i].key->n;
-    to = put_all(kap_put_str(begin_entry(h, NODE, room), kap_sym_str(a->topics[0])), texts, KAP_COUNT(texts));
-    to = kap_put_u64(to, ntags);
-    for (uint32_t i = 0; i < ntags; i++)
-        to = kap_put_str(to, kap_sym_str(a->tags->v[i].key));
-    to = kap_put_u64(to, a->nfields);
-    for (size_t i = 0; i < a->nfields; i++)
-        to = kap_put_str(to, kap_sym_str(a->fields[i].key));
-    end_entry(h, to);
-    return k->number;
-}
-
-static uint32_t number_of_handler(struct kap_history *h, const struct kap_recorded_delivery *d)
-{
-    const struct kap_str texts[] = { d->topic, d->handler, d->kind };
-    struct known *k = &h->handlers[(d->topic.n + 31 * d->handler.n) % SLOTS];
-    kap_buf_reset(&h->mark);
-    const size_t room = room_for(texts, KAP_COUNT(texts));
-    h->mark.n = (size_t)(put_all(kap_buf_reserve(&h->mark, room), texts, KAP_COUNT(texts)) - h->mark.p);
-    if (!knows(h, k))
-        end_entry(h, put_all(begin_entry(h, HANDLER, room), texts, KAP_COUNT(texts)));
-    return k->number;
-}
-
-/* Times are stored as differences, which are small. Unsigned arithmetic prevents overflow of extreme values. */
-static char *put_time(char *to, int64_t time_ns, int64_t from_ns)
-{
-    return kap_put_i64(to, (int64_t)((uint64_t)time_ns - (uint64_t)from_ns));
-}
-
-static int64_t get_time(struct kap_reader *r, int64_t from_ns)
-{
-    return (int64_t)((uint64_t)from_ns + (uint64_t)kap_get_i64(r, "time"));
-}
-
-enum { LEVEL_BITS = 2, LEVEL_MASK = 3, SILENCED = 1 << 6, IS_TAKEN = 1 << 7 }; /* flags after three levels */
-enum { SENT = 1 << 2, SAYS_MORE = 1 << 3 };                                    /* flags after one level */
-
-void kap_history_change(struct kap_history *h, const struct kap_listed_alert *a, bool silenced, int64_t at_ns)
-{
-    size_t room = (8 + (a->tags ? a->tags->n : 0)) * KAP_U64_BYTES + a->id.n + a->message.n + a->by.n + a->note.n;
-    for (uint32_t i = 0; a->tags && i < a->tags->n; i++)
-        room += a->tags->v[i].val.n;
-    for (size_t i = 0; i < a->nfields; i++)
-        room += kap_value_room(&a->fields[i].v);
-    kap_lock(&h->lock);
-    prepare_chapter(h, at_ns, a->time_ns);
-    const uint32_t node = number_of_node(h, a);
-    char *to = kap_put_str(kap_put_u64(begin_entry(h, CHANGE, room), node), a->id);
-    *to++ = (char)(a->level | a->previous << LEVEL_BITS | a->worst << 2 * LEVEL_BITS | (silenced ? SILENCED : 0) |
-                   (a->by_ns ? IS_TAKEN : 0));
-    to = put_time(put_time(put_time(to, at_ns, h->first_ns), a->time_ns, h->data_ns), a->open_ns, a->time_ns);
-    to = kap_put_str(to, a->message);
-    for (uint32_t i = 0; a->tags && i < a->tags->n; i++)
-        to = kap_put_str(to, a->tags->v[i].val);
-    for (size_t i = 0; i < a->nfields; i++)
-        to = kap_put_value(to, &a->fields[i].v);
-    if (a->by_ns)
-        to = kap_put_str(kap_put_str(kap_put_i64(to, a->by_ns), a->by), a->note);
-    end_entry(h, to);
-    kap_unlock(&h->lock);
-}
-
-void kap_history_delivery(struct kap_history *h, const struct kap_recorded_delivery *d)
-{
-    const struct kap_attempt_result *last = &d->last;
-    const bool says_more = d->attempts != 1 || last->status || last->answer.n || last->error.n;
-    const size_t room = 12 * KAP_U64_BYTES + d->event.n + d->message.n + last->answer.n + last->error.n;
-    kap_lock(&h->lock);
-    const int64_t at_ns = last->at_ns;
-    prepare_chapter(h, at_ns, d->time_ns);
-    const uint32_t handler = number_of_handler(h, d);
-    char *to = kap_put_str(kap_put_u64(begin_entry(h, DELIVERY, room), handler), d->event);
-    *to++ = (char)(d->level | (d->sent ? SENT : 0) | (says_more ? SAYS_MORE : 0));
-    to = put_time(put_time(put_time(to, at_ns, h->first_ns), d->time_ns, h->data_ns), d->since_ns, at_ns);
-    to = kap_put_str(kap_put_i64(to, last->took_ns), d->message);
-    if (says_more) {
-        to = kap_put_i64(kap_put_u64(to, d->attempts), last->status);
-        to = kap_put_str(kap_put_str(to, last->answer), last->error);
-    }
-    end_entry(h, to);
-    kap_unlock(&h->lock);
-}
-
-void kap_history_end_chapter(struct kap_history *h)
-{
-    kap_lock(&h->lock);
-    end_chapter(h);
-    kap_unlock(&h->lock);
-}
-
-int64_t kap_history_tick(struct kap_history *h, int64_t now_ns)
-{
-    int64_t left_ms = 0;
-    kap_lock(&h->lock);
-    const int64_t age_ns = now_ns - h->first_ns;
-    if (age_ns >= CHAPTER_NS || age_ns < 0)
-        end_chapter(h);
-    if (h->chapter.n)
-        left_ms = (CHAPTER_NS - age_ns) / KAP_MS + 1;
-    kap_unlock(&h->lock);
-    return left_ms;
-}
-
-/* --- reading --- */
-
-struct chapter {
-    const struct kap_history_reader *rd;
-    int64_t first_ns, data_ns;
-    struct kap_arena *arena; /* for the entry that is being read */
-};
-
-struct entry {
-    enum kind kind;
-    struct kap_str names, own;
-};
-
-static bool is_wanted(const struct kap_history_query *q, int64_t at_ns)
-{
-    return at_ns >= q->from_ns && at_ns < q->to_ns;
-}
-
-/* Owned. */
-static const struct kap_tags *read_tags(struct kap_reader *names, struct kap_reader *own, struct kap_arena *arena)
-{
-    const size_t n = kap_get_count(names, "tags");
-    struct kap_tag *tags = KAP_ARENA_ARRAY(arena, struct kap_tag, n + 1);
-    for (size_t i = 0; i < n; i++) {
-        tags[i].key = kap_sym(kap_get_bytes(names, "tag"));
-        tags[i].val = kap_get_bytes(own, "tag");
-    }
-    return kap_tags_new(tags, n);
-}
-
-static bool read_change(const struct chapter *ch, struct kap_reader *names, struct kap_reader *own)
-{
-    const struct kap_history_query *q = ch->rd->q;
-    struct kap_recorded_change c = { .silenced = false };
-    struct kap_listed_alert *a = &c.alert;
-    const struct kap_str topic = kap_get_bytes(names, "topic");
-    a->task = kap_get_bytes(names, "task");
-    a->id = kap_get_bytes(own, "ID");
-    const uint8_t levels = kap_get_byte(own, "levels");
-    c.at_ns = get_time(own, ch->first_ns);
-    if (!kap_history_fits(q->event, a->id) || !kap_history_fits(q->task, a->task) ||
-        !kap_history_fits(q->topic, topic) || !is_wanted(q, c.at_ns))
-        return true;
-    a->topics[a->ntopics++] = kap_sym(topic);
-    a->node = kap_get_bytes(names, "node");
-    a->name = kap_get_bytes(names, "name");
-    a->level = (enum kap_level)(levels & LEVEL_MASK);
-    a->previous = (enum kap_level)(levels >> LEVEL_BITS & LEVEL_MASK);
-    a->worst = (enum kap_level)(levels >> 2 * LEVEL_BITS & LEVEL_MASK);
-    c.silenced = levels & SILENCED;
-    a->time_ns = get_time(own, ch->data_ns);
-    a->open_ns = get_time(own, a->time_ns);
-    a->message = kap_get_bytes(own, "message");
-    const struct kap_tags *tags = a->tags = read_tags(names, own, ch->arena);
-    const size_t nfields = kap_get_count(names, "fields");
-    a->fields = KAP_ARENA_ARRAY(ch->arena, struct kap_field, nfields + 1);
-    for (; a->nfields < nfields; a->nfields++) {
-        a->fields[a->nfields].key = kap_sym(kap_get_bytes(names, "field"));
-        a->fields[a->nfields].v = kap_get_value(own, ch->arena);
-    }
-    if (levels & IS_TAKEN) {
-        a->by_ns = kap_get_i64(own, "taker");
-        a->by = kap_get_bytes(own, "taker");
-        a->note = kap_get_bytes(own, "note");
-    }
-    const bool more = names->bad || own->bad || ch->rd->change(ch->rd->ctx, &c);
-    kap_tags_unref(tags);
-    return more;
-}
-
-static bool read_delivery(const struct chapter *ch, struct kap_reader *names, struct kap_reader *own)
-{
-    const struct kap_history_query *q = ch->rd->q;
-    struct kap_recorded_delivery d = { .attempts = 1 };
-    d.topic = kap_get_bytes(names, "topic");
-    d.handler = kap_get_bytes(names, "handler");
-    d.kind = kap_get_bytes(names, "kind");
-    d.event = kap_get_bytes(own, "event");
-    const uint8_t result = kap_get_byte(own, "result");
-    d.last.at_ns = get_time(own, ch->first_ns);
-    if (!kap_history_fits(q->event, d.event) || !kap_history_fits(q->handler, d.handler) ||
-        !kap_history_fits(q->topic, d.topic) || !is_wanted(q, d.last.at_ns))
-        return true;
-    d.level = (enum kap_level)(result & LEVEL_MASK);
-    d.sent = result & SENT;
-    d.time_ns = get_time(own, ch->data_ns);
-    d.since_ns = get_time(own, d.last.at_ns);
-    d.last.took_ns = kap_get_i64(own, "duration");
-    d.message = kap_get_bytes(own, "message");
-    if (result & SAYS_MORE) {
-        d.attempts = kap_get_u64(own, "attempts");
-        d.last.status = (int)kap_get_i64(own, "status");
-        d.last.answer = kap_get_bytes(own, "answer");
-        d.last.error = kap_get_bytes(own, "error");
-    }
-    return names->bad || own->bad || ch->rd->delivery(ch->rd->ctx, &d);
-}
-
-static bool read_entry(const struct chapter *ch, const struct entry *e)
-{
-    struct kap_reader names = { .in = e->names }, own = { .in = e->own };
-    kap_arena_reset(ch->arena);
-    if (e->kind == CHANGE)
-        return !ch->rd->change || read_change(ch, &names, &own);
-    return !ch->rd->delivery || read_delivery(ch, &names, &own);
-}
-
-static bool next_entry(struct kap_reader *r, struct kap_reader *ret)
-{
-    uint32_t n;
-    if (r->in.n < sizeof n)
-        return false;
-    memcpy(&n, r->in.p, sizeof n);
-    r->in = kap_strn(r->in.p + sizeof n, r->in.n - sizeof n);
-    if (n > r->in.n)
-        return false;
-    *ret = (struct kap_reader){ .in = kap_strn(r->in.p, n) };
-    r->in = kap_strn(r->in.p + n, r->in.n - n);
-    return true;
-}
-
-/* Lists the entries that are not names. */
-static size_t list_entries(struct kap_reader *r, struct entry **ret)
-{
-    struct entry *names = NULL;
-    struct kap_reader e;
-    size_t n = 0, cap = 0, nnames = 0, names_cap = 0;
-    while (next_entry(r, &e)) {
-        const enum kind kind = (enum kind)kap_get_byte(&e, "kind");
-        if (kind == NODE || kind == HANDLER) {
-            KAP_GROW(names, names_cap, nnames + 1);
-            names[nnames++] = (struct entry){ .kind = kind, .names = e.in };
-            continue;
-        }
-        const uint64_t number = kap_get_u64(&e, "number");
-        const enum kind wanted = kind == CHANGE ? NODE : HANDLER;
-        if (e.bad || number == 0 || number > nnames || names[number - 1].kind != wanted)
-            break; /* the record is damaged */
-        KAP_GROW(*ret, cap, n + 1);
-        (*ret)[n++] = (struct entry){ kind, names[number - 1].names, e.in };
-    }
-    kap_free(names);
-    return n;
-}
-
-bool kap_history_read_record(const struct kap_history_reader *rd, int64_t time_ns, struct kap_str record)
-{
-    struct kap_reader r = { .in = record };
-    const uint8_t version = kap_get_byte(&r, "version");
-    if (version < CHAPTER_VERSION)
-        return kap_history_read_single(rd, time_ns, record);
-    if (version > CHAPTER_VERSION) /* written by a newer version */
-        return true;
-    struct chapter ch = { .rd = rd };
-    struct entry *entries = NULL;
-    bool more = true;
-    ch.first_ns = kap_get_i64(&r, "time");
-    ch.data_ns = kap_get_i64(&r, "time");
-    ch.arena = kap_arena_new();
-    for (size_t i = list_entries(&r, &entries); more && i-- > 0;)
-        more = read_entry(&ch, &entries[i]);
-    kap_arena_free(ch.arena);
-    kap_free(entries);
-    return more;
-}
-
-/* False: it is no copy. */
-static bool open_copy(struct kap_str record, struct kap_str *ret_member, struct kap_str *ret_record)
-{
-    if (record.n <= KAP_UUID_LEN || (uint8_t)record.p[0] != COPY)
-        return false;
-    *ret_member = kap_strn(record.p + 1, KAP_UUID_LEN);
-    *ret_record = kap_strn(record.p + 1 + KAP_UUID_LEN, record.n - 1 - KAP_UUID_LEN);
-    return true;
+    kap_snap_byte(w, (uint8_t)KAP_MIN(s.n, (size_t)LONG));
+    if (s.n < LONG)
+        kap_buf_add(w->out, s);
+    else
+        kap_snap_bytes(w, s);
 }
 
 struct reading {
-    const struct kap_history *h;
-    const struct kap_history_reader *rd;
-    struct kap_str member; /* of the copy that is being read */
-};
-
-static bool give_copied(void *ctx, const struct kap_recorded_delivery *d)
-{
-    const struct reading *r = ctx;
-    struct kap_recorded_delivery copied = *d;
-    copied.member = r->member;
-    return r->rd->delivery(r->rd->ctx, &copied);
-}
-
-/* A member that has lost its history gets its own deliveries back as copies. */
-static bool is_wanted_member(const struct reading *r)
-{
-    const struct kap_history_query *q = r->rd->q;
-    bool is_absent = q->with_absent;
-    for (size_t i = 0; i < q->npresent && is_absent; i++)
-        is_absent = !kap_str_is(r->member, q->present[i]);
-    return is_absent || kap_str_is(r->member, r->h->self);
-}
-
-static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
-{
-    struct reading *r = ctx;
-    if (!open_copy(record, &r->member, &record))
-        return kap_history_read_record(r->rd, time_ns, record);
-    return !is_wanted_member(r) ||
-           kap_history_read_record(&(struct kap_history_reader){ r->rd->q, r, NULL, give_copied }, time_ns, record);
-}
-
-void kap_history_read(struct kap_history *h, const struct kap_history_reader *rd)
-{
-    struct kap_journal *const journals[] = { h->journal, h->copies };
-    kap_history_end_chapter(h);
-    kap_journal_read_newest(journals, h->copies && rd->delivery ? 2 : 1, rd->q->from_ns, read_record,
-                            &(struct reading){ h, rd });
-}
-
-/* --- for other members --- */
-
-struct selection {
-    enum kind kind;         /* CHANGE or DELIVERY */
-    kap_record_key_fn keep; /* of changes; NULL: all */
     void *ctx;
-    bool has_any;
+    bool (*note)(void *ctx, const struct kap_history_note *n);
 };
 
-/* Members record a change at different moments, so it is known by the time of its data. */
-static bool keeps_change(const struct selection *s, uint64_t topic, struct kap_str id, unsigned level, int64_t time_ns)
+static bool read_note(void *ctx, int64_t time_ns, struct kap_str record)
 {
-    const uint64_t parts[] = { topic, kap_str_hash(id), level, (uint64_t)time_ns };
-    return !s->keep || s->keep(s->ctx, kap_str_hash(kap_strn((const char *)parts, sizeof parts)));
+    const struct reading *rd = ctx;
+    struct kap_snap r;
+    if (kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) != KAP_OK || kap_snap_get_byte(&r) != NOTE)
+        return true;
+    struct kap_history_note n = { .at_ns = kap_snap_get_i64(&r) };
+    n.level = kap_history_text(&r);
+    n.text = kap_history_text(&r);
+    n.fields = kap_history_text(&r);
+    return r.bad || rd->note(rd->ctx, &n);
 }
 
-static bool select_single_change(void *ctx, const struct kap_recorded_change *c)
+/* --- the history --- */
+
+void kap_history_read(struct kap_history *h, const struct kap_history_query *q, void *ctx,
+                      bool (*change)(void *ctx, const struct kap_recorded_change *c),
+                      bool (*delivery)(void *ctx, const struct kap_recorded_delivery *d))
 {
-    struct selection *s = ctx;
-    s->has_any = s->kind == CHANGE && keeps_change(s, kap_str_hash(kap_sym_str(c->alert.topics[0])), c->alert.id,
-                                                   c->alert.level, c->alert.time_ns);
+    if (h->chapters)
+        kap_chapters_read(h->chapters, &(struct kap_history_reader){ q, ctx, change, delivery });
+}
+
+int64_t kap_history_known_since(struct kap_history *h)
+{
+    return h->journal ? kap_journal_oldest(h->journal) : 0;
+}
+
+/* --- statistics of tasks --- */
+
+static void keep_counts(void *ctx, struct kap_str part)
+{
+    struct kap_history *h = ctx;
+    KAP_AUTO_BUF struct kap_buf record = { 0 };
+    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
+    kap_snap_byte(&w, PAST);
+    kap_buf_add(&record, part);
+    kap_journal_add(h->journal, kap_clock_wall(h->clock), kap_buf_str(&record));
+}
+
+static bool count_change(void *ctx, const struct kap_recorded_change *c)
+{
+    const struct kap_listed_alert *a = &c->alert;
+    kap_alert_counts_changed(ctx, a->task, a->level, c->at_ns, a->time_ns - a->open_ns);
     return true;
 }
 
-static bool select_single_delivery(void *ctx, const struct kap_recorded_delivery *d)
-{
-    struct selection *s = ctx;
-    s->has_any = s->kind == DELIVERY;
-    return true;
-}
-
-static bool selects_change(const struct selection *s, struct kap_reader *e, const uint64_t *topics, size_t ntopics,
-                           int64_t data_ns)
-{
-    const uint64_t number = kap_get_u64(e, "number");
-    const struct kap_str id = kap_get_bytes(e, "ID");
-    const uint8_t levels = kap_get_byte(e, "levels");
-    (void)get_time(e, 0);
-    const int64_t time_ns = get_time(e, data_ns);
-    return !e->bad && number > 0 && number <= ntopics &&
-           keeps_change(s, topics[number - 1], id, levels & LEVEL_MASK, time_ns);
-}
-
-/* Entries refer to names by number, so the names of the other kind remain as empty entries. */
-static void select_of_chapter(struct selection *s, struct kap_str record, struct kap_buf *out)
-{
-    struct kap_reader r = { .in = record }, e;
-    KAP_AUTO_FREE uint64_t *topics = NULL; /* hashes, by the number of the names */
-    size_t ntopics = 0, cap = 0;
-    (void)kap_get_byte(&r, "version");
-    (void)kap_get_i64(&r, "time");
-    const int64_t data_ns = kap_get_i64(&r, "time");
-    kap_buf_addn(out, record.p, record.n - r.in.n);
-    while (!r.bad && next_entry(&r, &e) && e.in.n) {
-        struct kap_str entry = e.in;
-        const enum kind kind = (enum kind)kap_get_byte(&e, "kind");
-        if (kind == NODE || kind == HANDLER) {
-            KAP_GROW(topics, cap, ntopics + 1);
-            topics[ntopics++] = kap_str_hash(kap_get_bytes(&e, "topic"));
-            entry.n = (kind == NODE) == (s->kind == CHANGE) ? entry.n : 1;
-        } else if (kind == s->kind && (kind == DELIVERY || selects_change(s, &e, topics, ntopics, data_ns))) {
-            s->has_any = true;
-        } else {
-            continue;
-        }
-        const uint32_t n = (uint32_t)entry.n;
-        kap_buf_addn(out, &n, sizeof n);
-        kap_buf_add(out, entry);
-    }
-}
-
-/* Appends a record of the selected entries. False: there are none. */
-static bool select_entries(struct selection *s, struct kap_str record, struct kap_buf *out)
+/* Reads the journal backwards, up to the latest complete record of the statistics. */
+static bool recall_counts(void *ctx, int64_t at_ns, struct kap_str record)
 {
     static const struct kap_history_query all = { .to_ns = INT64_MAX };
-    if (record.n && record.p[0] == CHAPTER_VERSION) {
-        select_of_chapter(s, record, out);
-        return s->has_any;
+    const struct kap_history *h = ctx;
+    struct kap_snap r;
+    const bool is_known = kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) == KAP_OK;
+    const uint8_t kind = is_known ? kap_snap_get_byte(&r) : 0;
+    if (kind == PAST)
+        return kap_alert_counts_read(h->counts, r.in);
+    if (kind == MESSAGE) {
+        kap_alert_counts_notified(h->counts, kap_snap_get_bytes(&r), at_ns);
+        return true;
     }
-    (void)kap_history_read_single(&(struct kap_history_reader){ &all, s, select_single_change, select_single_delivery },
-                                  0, record);
+    return kap_history_read_record(&(struct kap_history_reader){ &all, h->counts, count_change, NULL }, at_ns, record);
+}
+
+/* --- incidents --- */
+
+enum { PROBLEMS_MAX = 20000 }; /* that are read at the start */
+#define PROBLEMS_NS (7 * 24 * KAP_HOUR)
+
+struct recalling {
+    struct kap_incidents *incidents;
+    size_t n;
+};
+
+static bool recall_change(void *ctx, const struct kap_recorded_change *c)
+{
+    struct recalling *r = ctx;
+    r->n += kap_incidents_note(r->incidents, &c->alert);
+    return r->n < PROBLEMS_MAX;
+}
+
+static bool recall_problem(void *ctx, int64_t at_ns, struct kap_str record)
+{
+    static const struct kap_history_query all = { .to_ns = INT64_MAX };
+    struct recalling *r = ctx;
+    struct kap_snap in;
+    if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) == KAP_OK && kap_snap_get_byte(&in) == PROBLEM) {
+        (void)kap_incidents_unpack(r->incidents, &in.in, 1);
+        return true;
+    }
+    return kap_history_read_record(&(struct kap_history_reader){ &all, r, recall_change, NULL }, at_ns, record);
+}
+
+static void recall_problems(struct kap_history *h)
+{
+    struct recalling r = { .incidents = h->incidents };
+    struct kap_journal *const journals[] = { h->journal, h->copied_places };
+    if (h->journal)
+        kap_journal_read_newest(journals, h->copied_places ? 2 : 1, kap_clock_wall(h->clock) - PROBLEMS_NS,
+                                recall_problem, &r);
+}
+
+/* A record of another member: a change that this one has missed, or the place of a problem whose task runs there. */
+static void note_copy(void *ctx, int64_t at_ns, struct kap_str record)
+{
+    const struct kap_history *h = ctx;
+    if (at_ns >= kap_clock_wall(h->clock) - PROBLEMS_NS)
+        (void)recall_problem(&(struct recalling){ .incidents = h->incidents }, at_ns, record);
+}
+
+static bool share_place(void *ctx, struct kap_str record, struct kap_buf *out)
+{
+    struct kap_snap in;
+    if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) != KAP_OK || kap_snap_get_byte(&in) != PROBLEM)
+        return false;
     kap_buf_add(out, record);
-    return s->has_any;
+    return true;
 }
 
-static void settle(void *ctx)
+/* Called on the locator's thread. */
+static void keep_place(void *ctx, struct kap_str packed)
 {
-    kap_history_end_chapter(ctx);
+    struct kap_history *h = ctx;
+    KAP_AUTO_BUF struct kap_buf record = { 0 };
+    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
+    kap_snap_byte(&w, PROBLEM);
+    kap_buf_add(&record, packed);
+    if (h->journal)
+        kap_journal_add(h->journal, kap_clock_wall(h->clock), kap_buf_str(&record));
+    h->listener.located(h->listener.ctx); /* the leader names the place in its message after a second */
 }
 
-static bool share_changes(void *ctx, struct kap_str record, struct kap_buf *out)
+void kap_history_locate(struct kap_history *h, struct kap_engine *engine)
 {
-    return select_entries(&(struct selection){ CHANGE }, record, out);
-}
-
-static bool filter_changes(struct kap_str shared, kap_record_key_fn keep, void *keep_ctx, struct kap_buf *out)
-{
-    return select_entries(&(struct selection){ CHANGE, keep, keep_ctx }, shared, out);
-}
-
-static bool share_deliveries(void *ctx, struct kap_str record, struct kap_buf *out)
-{
-    kap_buf_addc(out, (char)COPY);
-    kap_buf_addn(out, ((const struct kap_history *)ctx)->self, KAP_UUID_LEN);
-    return select_entries(&(struct selection){ DELIVERY }, record, out);
-}
-
-struct kap_record_set kap_history_changes(struct kap_history *h)
-{
-    return (struct kap_record_set){ .own = h->journal,
-                                    .copies = h->journal,
-                                    .recorded_by_all = true,
-                                    .ctx = h,
-                                    .settle = settle,
-                                    .share = share_changes,
-                                    .filter = filter_changes };
-}
-
-struct kap_record_set kap_history_deliveries(struct kap_history *h)
-{
-    return (struct kap_record_set){
-        .own = h->copies ? h->journal : NULL, .copies = h->copies, .ctx = h, .settle = settle, .share = share_deliveries
+    const struct kap_locator_options opts = {
+        .engine = engine, .incidents = h->incidents, .clock = h->clock, .found = keep_place, .ctx = h
     };
+    struct kap_locator *now = engine ? kap_locator_new(&opts) : NULL;
+    kap_lock(&h->locator_lock);
+    struct kap_locator *before = h->locator;
+    h->locator = now;
+    kap_unlock(&h->locator_lock);
+    kap_locator_free(before);
+}
+
+struct kap_incidents *kap_history_incidents(struct kap_history *h)
+{
+    return h->incidents;
+}
+
+static void note_problem(struct kap_history *h, const struct kap_listed_alert *a)
+{
+    if (a->ntopics == 0 || !kap_incidents_note_present(h->incidents, a))
+        return;
+    kap_lock(&h->locator_lock);
+    if (h->locator)
+        kap_locator_wake(h->locator);
+    kap_unlock(&h->locator_lock);
+}
+
+/* --- the log --- */
+
+static void add_value(struct kap_json *j, const struct kap_kv *kv)
+{
+    kap_json_key(j, kv->key);
+    switch (kv->kind) {
+    case KAP_KV_STR: kap_json_str(j, kv->s); break;
+    case KAP_KV_FLOAT: kap_json_f64(j, kv->f); break;
+    case KAP_KV_BOOL: kap_json_bool(j, kv->i != 0); break;
+    case KAP_KV_INT:
+    case KAP_KV_DURATION:
+    case KAP_KV_END: kap_json_i64(j, kv->i); break;
+    }
+}
+
+/* Called on the thread that logs, which must not wait. */
+static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
+                    const struct kap_kv *kvs)
+{
+    static const char *const wanted[] = { "cluster", "run", "load" };
+    static const char *const levels[] = { "debug", "info", "warn", "error", "off" };
+    struct kap_history *h = ctx;
+    size_t i = 0;
+    while (i < KAP_COUNT(wanted) && strcmp(service, wanted[i]) != 0)
+        i++;
+    if (i == KAP_COUNT(wanted))
+        return;
+    KAP_AUTO_BUF struct kap_buf fields = { 0 }, record = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &fields, false);
+    kap_json_object(&j);
+    for (const struct kap_kv *kv = kvs; kv && kv->kind != KAP_KV_END; kv++)
+        add_value(&j, kv);
+    kap_json_object_end(&j);
+    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
+    kap_snap_byte(&w, NOTE);
+    kap_snap_i64(&w, time_ns); /* the time is stored, as the line is written later */
+    put(&w, kap_str(levels[level]));
+    put(&w, kap_str(msg));
+    put(&w, kap_buf_str(&fields));
+    kap_lock(&h->notes.lock);
+    if (h->notes.n < NOTES_MAX) {
+        kap_buf_addn(&h->notes.lines, &record.n, sizeof record.n);
+        kap_buf_add(&h->notes.lines, kap_buf_str(&record));
+        h->notes.n++;
+    }
+    kap_unlock(&h->notes.lock);
+}
+
+/* Writes the queued lines. Called on any other thread. */
+static void keep_notes(struct kap_history *h)
+{
+    kap_lock(&h->notes.lock);
+    struct kap_buf lines = h->notes.lines;
+    h->notes.lines = (struct kap_buf){ 0 };
+    h->notes.n = 0;
+    kap_unlock(&h->notes.lock);
+    size_t n;
+    for (size_t at = 0; at < lines.n; at += sizeof n + n) {
+        memcpy(&n, lines.p + at, sizeof n);
+        if (h->journal)
+            kap_journal_add(h->journal, kap_clock_wall(h->clock), kap_strn(lines.p + at + sizeof n, n));
+    }
+    kap_buf_done(&lines);
+}
+
+void kap_history_read_notes(struct kap_history *h, bool (*fn)(void *ctx, const struct kap_history_note *n), void *ctx)
+{
+    keep_notes(h);
+    if (h->journal)
+        kap_journal_read_newest(&h->journal, 1, 0, read_note, &(struct reading){ ctx, fn });
+}
+
+/* --- the feed --- */
+
+static void text(struct kap_json *j, const char *key, struct kap_str s)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, s);
+}
+
+static void report_change(struct kap_history *h, const struct kap_listed_alert *a)
+{
+    KAP_AUTO_BUF struct kap_buf entry = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &entry, false);
+    kap_json_object(&j);
+    text(&j, "topic", kap_sym_str(a->topics[0]));
+    text(&j, "id", a->id);
+    text(&j, "task", a->task);
+    text(&j, "level", kap_str(kap_level_name(a->level)));
+    text(&j, "previous", kap_str(kap_level_name(a->previous)));
+    text(&j, "message", a->message);
+    kap_json_object_end(&j);
+    h->listener.changed(h->listener.ctx, KAP_CHANGE_ALERTS, kap_buf_str(&entry));
+}
+
+void kap_history_report_definition(struct kap_history *h, bool is_silence, bool is_handler, struct kap_str id)
+{
+    if ((!is_silence && !is_handler) || !kap_history_is_watched(h))
+        return;
+    KAP_AUTO_BUF struct kap_buf entry = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &entry, false);
+    kap_json_str(&j, id);
+    h->listener.changed(h->listener.ctx, is_silence ? KAP_CHANGE_SILENCES : KAP_CHANGE_HANDLERS, kap_buf_str(&entry));
+}
+
+/* --- changes of alerts --- */
+
+void kap_history_add_change(struct kap_history *h, const struct kap_listed_alert *a, bool silenced, bool stored)
+{
+    if (a->ntopics && kap_history_is_watched(h))
+        report_change(h, a);
+    note_problem(h, a);
+    if (stored)
+        kap_alert_counts_known(h->counts, a->task, a->time_ns);
+    else
+        kap_alert_counts_changed(h->counts, a->task, a->level, a->changed_ns, a->time_ns - a->open_ns);
+    if (stored || !h->chapters || a->ntopics == 0)
+        return;
+    kap_chapters_add_change(h->chapters, a, silenced, a->changed_ns);
+    if (!kap_alert_counts_is_due(h->counts, a->changed_ns))
+        return;
+    kap_chapters_end(h->chapters); /* changes are reported one at a time, so none comes in between */
+    kap_alert_counts_write(h->counts, a->changed_ns, keep_counts, h);
+}
+
+bool kap_history_is_watched(struct kap_history *h)
+{
+    return h->listener.is_watched(h->listener.ctx);
+}
+
+void kap_history_report_result(struct kap_history *h, struct kap_str id, const struct kap_listed_result *t)
+{
+    static const char *const results[] = {
+        [KAP_RESULT_SENT] = "sent", [KAP_RESULT_RETRYING] = "retrying", [KAP_RESULT_REFUSED] = "given-up"
+    };
+    KAP_AUTO_BUF struct kap_buf entry = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &entry, false);
+    kap_json_object(&j);
+    text(&j, "topic", kap_sym_str(t->topic));
+    text(&j, "id", id);
+    text(&j, "handler", kap_sym_str(t->handler));
+    text(&j, "result", kap_str(results[t->result]));
+    kap_json_object_end(&j);
+    h->listener.changed(h->listener.ctx, KAP_CHANGE_DELIVERIES, kap_buf_str(&entry));
+}
+
+int64_t kap_history_flush(struct kap_history *h)
+{
+    struct kap_error err;
+    const int64_t again_ms = h->chapters ? kap_chapters_tick(h->chapters, kap_clock_wall(h->clock)) : 0;
+    keep_notes(h);
+    kap_message_texts_flush(h->sent);
+    const bool fails = h->journal && kap_journal_flush(h->journal, &err) != KAP_OK;
+    if (fails && !h->journal_fails)
+        kap_log(KAP_LOG_WARN, "alert", "cannot write the history of alerts, it is kept in memory",
+                kap_kv_s("err", err.msg));
+    h->journal_fails = fails;
+    return again_ms;
+}
+
+/* --- handlers --- */
+
+static void keep_text(char **to, struct kap_str *view, struct kap_str s)
+{
+    if (*to && kap_str_is(s, *to)) { /* the usual case */
+        *view = kap_strn(*to, s.n);
+        return;
+    }
+    kap_free(*to);
+    *to = kap_strndup(s.p, s.n);
+    *view = kap_strn(*to, s.n);
+}
+
+static void stats_free(struct handler_stats *f)
+{
+    kap_free(f->topic);
+    kap_free(f->handler);
+    kap_free(f->answer);
+    kap_free(f->error);
+    kap_free(f);
+}
+
+void kap_history_forget_handler(struct kap_history *h, struct kap_str topic, struct kap_str handler)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    kap_buf_add(&key, topic);
+    kap_buf_addc(&key, '\0');
+    kap_buf_add(&key, handler);
+    if (!h)
+        return;
+    kap_lock(&h->lock);
+    struct handler_stats *f = kap_map_del(h->handlers, kap_buf_str(&key));
+    if (f && h->latest == f)
+        h->latest = NULL;
+    if (f)
+        stats_free(f);
+    kap_unlock(&h->lock);
+}
+
+/* With the lock held. */
+static struct handler_stats *stats_of(struct kap_history *h, struct kap_str topic, struct kap_str handler)
+{
+    if (h->latest && kap_str_is(handler, h->latest->handler) && kap_str_is(topic, h->latest->topic))
+        return h->latest;
+    struct kap_buf *key = &h->scratch;
+    kap_buf_add(key, topic);
+    kap_buf_addc(key, '\0');
+    kap_buf_add(key, handler);
+    struct handler_stats *f = kap_map_get(h->handlers, kap_buf_str(key));
+    if (!f) {
+        f = KAP_NEW(struct handler_stats);
+        f->topic = kap_strndup(topic.p, topic.n);
+        f->handler = kap_strndup(handler.p, handler.n);
+        (void)kap_map_put(h->handlers, kap_buf_str(key), f);
+    }
+    kap_buf_reset(key);
+    return h->latest = f;
+}
+
+static void count(struct handler_stats *f, int64_t at_ns, bool sent)
+{
+    const int64_t number = at_ns / KAP_HOUR;
+    struct hour *h = &f->hours[number % HOURS];
+    if (h->number != number)
+        *h = (struct hour){ .number = number };
+    h->sent += sent;
+    h->given_up += !sent;
+}
+
+static struct kap_str shortened(struct kap_str s)
+{
+    return kap_strn(s.p, KAP_MIN(s.n, (size_t)ANSWER_BYTES));
+}
+
+/* With the lock held. */
+static void take_outcome(struct kap_history *h, const struct kap_dispatch_try *t, const struct kap_dispatch_outcome *o,
+                         int64_t at_ns)
+{
+    const struct kap_recorded_delivery d = { .topic = o->ev->topic,
+                                             .event = o->ev->id,
+                                             .handler = o->handler,
+                                             .kind = kap_str(t->kind ? t->kind : ""),
+                                             .message = shortened(o->ev->message),
+                                             .level = o->ev->level,
+                                             .time_ns = o->ev->time_ns,
+                                             .since_ns = o->born_ns,
+                                             .attempts = o->attempts,
+                                             .sent = o->verdict == KAP_SENT,
+                                             .last = { .at_ns = at_ns,
+                                                       .took_ns = t->took_ns,
+                                                       .status = (int)t->status,
+                                                       .answer = shortened(t->answer),
+                                                       .error = kap_str(o->error ? o->error : "") } };
+    struct handler_stats *f = stats_of(h, d.topic, d.handler);
+    const struct kap_str answer = d.last.answer, error = d.last.error;
+    f->last = d.last;
+    keep_text(&f->answer, &f->last.answer, answer);
+    keep_text(&f->error, &f->last.error, error);
+    f->failing_ns = d.sent ? 0 : f->failing_ns ? f->failing_ns : at_ns;
+    if (o->verdict != KAP_RETRY)
+        count(f, at_ns, d.sent);
+    if (o->verdict != KAP_RETRY && h->chapters)
+        kap_chapters_add_delivery(h->chapters, &d);
+    if (o->verdict != KAP_RETRY || o->attempts == 1) /* retries have the same text */
+        kap_message_texts_add(h->sent, t, o, at_ns);
+}
+
+/* A message may be about thousands of alerts, most of them of few tasks. */
+static bool is_first_of_task(const struct kap_dispatch_try *t, size_t i)
+{
+    const struct kap_str task = t->outcomes[i].ev->task;
+    for (size_t k = 0; k < i; k++)
+        if (kap_str_eq(t->outcomes[k].ev->task, task))
+            return false;
+    return true;
+}
+
+/* A message about alerts of the task reached people. */
+static void count_message(struct kap_history *h, struct kap_str task, int64_t at_ns)
+{
+    kap_alert_counts_notified(h->counts, task, at_ns);
+    if (!h->journal)
+        return;
+    KAP_AUTO_BUF struct kap_buf record = { 0 };
+    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
+    kap_snap_byte(&w, MESSAGE);
+    kap_snap_bytes(&w, task);
+    kap_journal_add(h->journal, at_ns, kap_buf_str(&record));
+}
+
+void kap_history_add_attempt(struct kap_history *h, const struct kap_dispatch_try *t)
+{
+    const int64_t at_ns = kap_clock_wall(h->clock);
+    kap_lock(&h->lock);
+    for (size_t i = 0; i < t->n; i++)
+        take_outcome(h, t, &t->outcomes[i], at_ns);
+    kap_unlock(&h->lock);
+    for (size_t i = 0; i < t->n && t->to_people; i++)
+        if (t->outcomes[i].verdict == KAP_SENT && is_first_of_task(t, i))
+            count_message(h, t->outcomes[i].ev->task, at_ns);
+}
+
+void kap_history_each_handler(struct kap_history *h, void (*fn)(void *ctx, const struct kap_handler_health *f),
+                              void *ctx)
+{
+    const int64_t first = kap_clock_wall(h->clock) / KAP_HOUR - HOURS + 1;
+    size_t i = 0;
+    void *value;
+    kap_lock(&h->lock);
+    while (kap_map_next(h->handlers, &i, NULL, &value)) {
+        const struct handler_stats *f = value;
+        struct kap_handler_health out = {
+            .topic = kap_str(f->topic), .handler = kap_str(f->handler), .last = f->last, .failing_ns = f->failing_ns
+        };
+        for (size_t k = 0; k < HOURS; k++)
+            if (f->hours[k].number >= first && f->hours[k].number < first + HOURS)
+                out.hours[f->hours[k].number - first] = (struct kap_history_hour){ f->hours[k].sent,
+                                                                                   f->hours[k].given_up };
+        fn(ctx, &out);
+    }
+    kap_unlock(&h->lock);
 }
 
 /* --- life --- */
 
-struct kap_history *kap_history_new(struct kap_journal *journal, struct kap_journal *copies, const char *self)
+static bool count_stored(void *ctx, const struct kap_recorded_delivery *d)
 {
+    struct handler_stats *f = stats_of(ctx, d->topic, d->handler);
+    count(f, d->last.at_ns, d->sent);
+    if (f->last.at_ns)
+        return true; /* the newest record is read first */
+    f->last = d->last;
+    keep_text(&f->answer, &f->last.answer, d->last.answer);
+    keep_text(&f->error, &f->last.error, d->last.error);
+    f->failing_ns = d->sent ? 0 : d->last.at_ns;
+    return true;
+}
+
+/* NULL: it cannot be used, which is logged. `part`: it gets this fraction of [alert] history-size. */
+static struct kap_journal *open_journal(const struct kap_history *h, const struct kap_config_alert *alert,
+                                        const char *data_dir, const char *name, unsigned part)
+{
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", data_dir, name);
+    const struct kap_journal_options options = { folder, (uint64_t)alert->history_size / part, alert->history_age_ns,
+                                                 h->clock };
+    struct kap_journal *journal = NULL;
+    struct kap_error err;
+    if (alert->history_size > 0 && kap_journal_open(&options, &journal, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "alert", "cannot open the history of alerts", kap_kv_s("err", err.msg));
+    return journal;
+}
+
+struct kap_history *kap_history_new(const struct kap_config *config, const struct kap_clock *clock,
+                                    const char *data_dir, const char *self, const struct kap_history_listener *listener)
+{
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("history") });
+    const struct kap_config_alert *alert = kap_config_section(config, "alert");
     struct kap_history *h = KAP_NEW(struct kap_history);
-    h->journal = journal;
-    h->copies = copies;
-    snprintf(h->self, sizeof h->self, "%s", self);
-    kap_mutex_init(&h->lock, "history");
+    h->clock = clock;
+    h->handlers = kap_map_new();
+    h->listener = *listener;
+    kap_mutex_init(&h->lock, "history/history");
+    h->journal = open_journal(h, alert, data_dir, "history", 1);
+    if (h->journal) {
+        h->texts = open_journal(h, alert, data_dir, "history/sent", 4);
+        h->copied_deliveries = open_journal(h, alert, data_dir, "history/copies", 2);
+        h->copied_texts = open_journal(h, alert, data_dir, "history/sent-copies", 8);
+        h->copied_places = open_journal(h, alert, data_dir, "history/places", 8);
+    }
+    if (h->texts)
+        h->sent = kap_message_texts_new(h->texts, h->copied_texts);
+    h->counts = kap_alert_counts_new();
+    h->incidents = kap_incidents_new();
+    kap_mutex_init(&h->locator_lock, "history/history:locator");
+    if (h->journal) {
+        h->chapters = kap_chapters_new(h->journal, h->copied_deliveries, self);
+        kap_journal_read(h->journal, 0, recall_counts, h);
+    }
+    kap_mutex_init(&h->notes.lock, "history/history:notes");
+    kap_log_keep(on_line, h);
+    const int64_t now_ns = kap_clock_wall(clock);
+    kap_history_read(h, &(struct kap_history_query){ .from_ns = now_ns - HOURS * KAP_HOUR, .to_ns = INT64_MAX }, h,
+                     NULL, count_stored);
+    recall_problems(h);
     return h;
 }
 
@@ -598,13 +630,54 @@ void kap_history_free(struct kap_history *h)
 {
     if (!h)
         return;
-    end_chapter(h);
-    for (size_t i = 0; i < SLOTS; i++) {
-        kap_buf_done(&h->nodes[i].mark);
-        kap_buf_done(&h->handlers[i].mark);
+    size_t i = 0;
+    void *value;
+    kap_log_keep(NULL, NULL);
+    keep_notes(h);
+    kap_chapters_free(h->chapters);
+    if (h->journal)
+        kap_alert_counts_write(h->counts, kap_clock_wall(h->clock), keep_counts, h);
+    kap_alert_counts_free(h->counts);
+    kap_message_texts_free(h->sent);
+    while (kap_map_next(h->handlers, &i, NULL, &value)) {
+        stats_free(value);
     }
-    kap_buf_done(&h->chapter);
-    kap_buf_done(&h->mark);
+    kap_map_free(h->handlers);
+    kap_incidents_free(h->incidents);
+    kap_mutex_destroy(&h->locator_lock);
+    kap_journal_close(h->journal);
+    kap_journal_close(h->texts);
+    kap_journal_close(h->copied_deliveries);
+    kap_journal_close(h->copied_texts);
+    kap_journal_close(h->copied_places);
+    kap_buf_done(&h->scratch);
     kap_mutex_destroy(&h->lock);
     kap_free(h);
+}
+
+void kap_history_record_sets(struct kap_history *h, struct kap_record_set sets[KAP_RECORD_KINDS])
+{
+    if (!h->chapters)
+        return;
+    sets[KAP_RECORDS_CHANGES] = kap_chapters_changes(h->chapters);
+    sets[KAP_RECORDS_CHANGES].stored = note_copy;
+    sets[KAP_RECORDS_CHANGES].stored_ctx = h;
+    if (h->copied_places)
+        sets[KAP_RECORDS_PLACES] = (struct kap_record_set){
+            .own = h->journal, .copies = h->copied_places, .share = share_place, .stored = note_copy, .stored_ctx = h
+        };
+    sets[KAP_RECORDS_DELIVERIES] = kap_chapters_deliveries(h->chapters);
+    if (h->texts && h->copied_texts)
+        sets[KAP_RECORDS_TEXTS] = (struct kap_record_set){ .own = h->texts, .copies = h->copied_texts };
+}
+
+void kap_history_read_messages(struct kap_history *h, const struct kap_history_query *q,
+                               bool (*fn)(void *ctx, const struct kap_history_message *t), void *ctx)
+{
+    kap_message_texts_read(h->sent, q, fn, ctx);
+}
+
+void kap_history_each_task(struct kap_history *h, void (*fn)(void *ctx, const struct kap_history_task *t), void *ctx)
+{
+    kap_alert_counts_each(h->counts, fn, ctx);
 }

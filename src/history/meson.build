@@ -1,10 +1,10 @@
 sources += files(
-    'console.c',
-    'console_past.c',
-    'console_sent.c',
-    'curve.c',
+    'alert_counts.c',
+    'chapters.c',
     'history.c',
-    'history_single.c',
     'locator.c',
+    'message_texts.c',
+    'point_rate.c',
     'record_pages.c',
+    'single_records.c',
 )

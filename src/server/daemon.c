@@ -60,10 +60,10 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     d->has_lost_identity = cluster.has_lost_identity;
     kap_daemon_begin(d, KAP_PART_TAKEOVER);
     KAP_TRY(kap_takeover_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
-    kap_daemon_begin(d, KAP_PART_CONSOLE);
+    kap_daemon_begin(d, KAP_PART_HISTORY);
     d->changes = kap_changes_new();
-    const struct kap_console_listener listener = kap_daemon_console_listener(d);
-    d->console = kap_console_new(d->config, &kap_clock_system, d->data_dir, d->identity.server_id, &listener);
+    const struct kap_history_listener listener = kap_daemon_history_listener(d);
+    d->history = kap_history_new(d->config, &kap_clock_system, d->data_dir, d->identity.server_id, &listener);
     kap_daemon_begin(d, KAP_PART_CATALOG);
     d->catalog = kap_catalog_definitions_new(d->loop);
     d->definitions = kap_catalog_definitions_registry(d->catalog);
@@ -81,7 +81,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
 static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_alerts_options options = { .loop = d->loop,
-                                                .console = d->console,
+                                                .history = d->history,
                                                 .clock = &kap_clock_system,
                                                 .config = d->config,
                                                 .identity = &d->identity,
@@ -348,7 +348,7 @@ static struct kap_records *open_records(struct kap_daemon *d)
     struct kap_records_options options = { d->identity.server_id, &kap_clock_system, &d->api_peers };
     struct kap_journal *audit = kap_audit_journal(d->audit);
     options.sets[KAP_RECORDS_AUDIT] = (struct kap_record_set){ .own = audit, .copies = audit };
-    kap_console_record_sets(d->console, options.sets);
+    kap_history_record_sets(d->history, options.sets);
     return kap_records_new(&options);
 }
 
@@ -396,8 +396,8 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_begin(d, KAP_PART_DISK);
     d->disk = kap_disk_new(&disk);
     d->api_subscriptions = (struct kap_api_subscriptions){ d, subscription_count, subscriptions_link };
-    kap_daemon_begin(d, KAP_PART_CURVE);
-    d->curve = kap_curve_new(d->loop, d->engine);
+    kap_daemon_begin(d, KAP_PART_POINT_RATE);
+    d->point_rate = kap_point_rate_new(d->loop, d->engine);
     d->api = (struct kap_api){
         .tasks = d->tasks,
         .engine = d->engine,
@@ -408,10 +408,9 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .silences = d->silences,
         .oncall = d->oncall,
         .changes = d->changes,
-        .history = kap_console_history(d->console),
-        .incidents = kap_console_incidents(d->console),
-        .curve = kap_curve_read,
-        .curve_ctx = d->curve,
+        .history = d->history,
+        .incidents = kap_history_incidents(d->history),
+        .point_rate = d->point_rate,
         .users = d->users,
         .audit = d->audit,
         .records = d->records,
@@ -529,7 +528,7 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     if (!kap_is_shadow())
         keep_mails(d);
     kap_daemon_begin(d, KAP_PART_LOCATOR);
-    kap_console_locate(d->console, d->engine);
+    kap_history_locate(d->history, d->engine);
     start_tasks(d); /* before the server answers: what it takes in then is for them */
     kap_handover_hold(d->handover);
     KAP_TRY(kap_order_start(d->order, d->handover, err));

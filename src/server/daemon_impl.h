@@ -10,9 +10,9 @@
 #include "cluster/alerts/alerts.h"
 #include "cluster/membership/cluster.h"
 #include "api/console/changes.h"
-#include "history/console.h"
+#include "history/history.h"
 #include "server/history/records.h"
-#include "history/curve.h"
+#include "history/point_rate.h"
 #include "server/crash/crashes.h"
 #include "server/crash/watchdog.h"
 #include "server/certificates.h"
@@ -64,10 +64,10 @@ enum kap_part {
     KAP_PART_BATCHES,
     KAP_PART_CATALOG,
     KAP_PART_CLUSTER,
-    KAP_PART_CONSOLE,
+    KAP_PART_HISTORY,
     KAP_PART_CRASHES,
     KAP_PART_CRASH_REPORTS,
-    KAP_PART_CURVE,
+    KAP_PART_POINT_RATE,
     KAP_PART_DISK,
     KAP_PART_ENGINE,
     KAP_PART_ORDER,
@@ -116,9 +116,9 @@ struct kap_daemon {
     struct kap_watchdog *watchdog;
     struct kap_crashes *crashes;
     struct kap_takeover *takeover;
-    struct kap_console *console;
+    struct kap_history *history;
     struct kap_changes *changes;
-    struct kap_curve *curve;
+    struct kap_point_rate *point_rate;
     struct kap_alerts *alerts;
     struct kap_disk *disk;
     struct kap_catalog_definitions *catalog;
@@ -184,7 +184,7 @@ void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options
 void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);
 /* For kap_overrides_options.changed and kap_api.more_stats. */
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
-struct kap_console_listener kap_daemon_console_listener(struct kap_daemon *d);
+struct kap_history_listener kap_daemon_history_listener(struct kap_daemon *d);
 /* For kap_crashes_connect(). */
 void kap_daemon_quarantine_changed(void *ctx);
 void kap_daemon_stats(void *ctx, struct kap_stat_writer *w);

@@ -12,7 +12,7 @@ static void definition_changed(void *ctx, const struct kap_catalog_entry *e, boo
 {
     struct kap_daemon *d = ctx;
     kap_catalog_definitions_changed(d->catalog, e, local);
-    kap_console_defined(d->console, e->kind == KAP_CATALOG_SILENCE, e->kind == KAP_CATALOG_HANDLER, e->id);
+    kap_history_report_definition(d->history, e->kind == KAP_CATALOG_SILENCE, e->kind == KAP_CATALOG_HANDLER, e->id);
 }
 
 static void poke_inputs(struct kap_daemon *d)
@@ -61,9 +61,9 @@ static void send_records(void *ctx)
     kap_records_wake(((struct kap_daemon *)ctx)->records);
 }
 
-struct kap_console_listener kap_daemon_console_listener(struct kap_daemon *d)
+struct kap_history_listener kap_daemon_history_listener(struct kap_daemon *d)
 {
-    return (struct kap_console_listener){ d, is_watched, show_change, send_records };
+    return (struct kap_history_listener){ d, is_watched, show_change, send_records };
 }
 
 void kap_daemon_quarantine_changed(void *ctx)

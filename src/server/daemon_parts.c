@@ -54,7 +54,7 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_TASK_ALERTS: kap_task_alerts_free(d->task_alerts); break;
     case KAP_PART_STATS: kap_stats_service_free(d->stats); break;
     case KAP_PART_RECORD_COPIES: kap_records_stop(d->records); break;
-    case KAP_PART_LOCATOR: kap_console_locate(d->console, NULL); break;
+    case KAP_PART_LOCATOR: kap_history_locate(d->history, NULL); break;
     case KAP_PART_HTTP: stop_http(d); break;
     case KAP_PART_ON_CALL: kap_oncall_stop(d->oncall); break;
     case KAP_PART_USERS:
@@ -86,7 +86,7 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
 static void close_part(struct kap_daemon *d, enum kap_part part)
 {
     switch (part) {
-    case KAP_PART_CURVE: kap_curve_close(d->curve); break;
+    case KAP_PART_POINT_RATE: kap_point_rate_close(d->point_rate); break;
     case KAP_PART_DISK: kap_disk_close(d->disk); break;
     case KAP_PART_SIGNALS:
         for (size_t i = 0; i < d->nsignals; i++)
@@ -106,7 +106,7 @@ static void close_part(struct kap_daemon *d, enum kap_part part)
 static void free_part(struct kap_daemon *d, enum kap_part part)
 {
     switch (part) {
-    case KAP_PART_CURVE: kap_curve_free(d->curve); break;
+    case KAP_PART_POINT_RATE: kap_point_rate_free(d->point_rate); break;
     case KAP_PART_DISK: kap_disk_free(d->disk); break;
     case KAP_PART_ON_CALL: kap_oncall_free(d->oncall); break;
     case KAP_PART_PROXY: kap_proxy_free(d->proxy); break;
@@ -121,8 +121,8 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_OUTPUTS: kap_outputs_free(d->outputs); break;
     case KAP_PART_AUDIT: kap_audit_free(d->audit); break;
     case KAP_PART_CATALOG: kap_catalog_definitions_free(d->catalog); break;
-    case KAP_PART_CONSOLE:
-        kap_console_free(d->console);
+    case KAP_PART_HISTORY:
+        kap_history_free(d->history);
         kap_changes_free(d->changes);
         break;
     case KAP_PART_TAKEOVER: kap_takeover_free(d->takeover); break;

@@ -115,8 +115,8 @@ unit_tests = {
         'users',
     ],
     'history': [
-        'history',
-        'past',
+        'alert_counts',
+        'chapters',
         'record_pages',
     ],
     'inputs/backfill': [

@@ -2,9 +2,10 @@
 #ifndef KAP_ALERTS_NOTIFY_SERVICES_H
 #define KAP_ALERTS_NOTIFY_SERVICES_H
 
-#include "alerts/notify/history.h"
+#include "base/str.h"
 #include "base/error.h"
 
+struct kap_history_query;
 struct kap_json; /* base/json.h */
 
 /* Commands for the leader's alert table: see alerts/state/table.h. */

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "history/history.h"
 
 /* Before this the board does not know all. */
 static int64_t known_ns(const struct alert_curve *c)
@@ -66,8 +67,8 @@ void alert_curve_write(struct alert_curve *c, const struct kap_api *api, struct 
                                          .task = c->place.task,
                                          .handler = KAP_STR("") };
     int64_t open = 0;
-    if (c->from_ns < known_ns(c) && api->history.read)
-        api->history.read(api->history.ctx, &q, c, add_past, NULL);
+    if (c->from_ns < known_ns(c))
+        kap_history_read(api->history, &q, c, add_past, NULL);
     kap_json_key(j, "open");
     kap_json_object(j);
     kap_json_member_time(j, "from", c->from_ns);

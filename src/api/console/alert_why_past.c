@@ -7,6 +7,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/alert_select.h"
+#include "history/history.h"
 
 enum { NOTIFICATIONS_MAX = 1000 };
 #define CLOCKS_NS KAP_MINUTE /* by which the clocks of members may differ */
@@ -80,7 +81,7 @@ static json_t *notifications_of(const struct kap_api *api, struct kap_request *r
     kap_json_key(&p->notifications, "notifications");
     kap_json_array(&p->notifications);
     kap_gather_absent(api, rq, &q);
-    api->history.read(api->history.ctx, &q, p, NULL, add_notification);
+    kap_history_read(api->history, &q, p, NULL, add_notification);
     kap_json_array_end(&p->notifications);
     kap_json_member_u64(&p->notifications, "total", p->n);
     kap_json_object_end(&p->notifications);
@@ -175,8 +176,7 @@ void kap_alert_why_past(const struct kap_api *api, struct kap_request *rq, struc
         .list = "notifications", .time = "time", .limit = NOTIFICATIONS_MAX, .may_be_unknown = true
     };
     struct past p = { .at_ns = at_ns, .arena = kap_request_arena(rq), .next_ns = INT64_MAX };
-    if (api->history.read)
-        api->history.read(api->history.ctx, &q, &p, find_state, NULL);
+    kap_history_read(api->history, &q, &p, find_state, NULL);
     if (!p.found) {
         kap_reply_error(rq, 404,
                         "the history of this member has no state of alert \"%.*s\" in topic \"%.*s\" at that time",

@@ -4,7 +4,7 @@
 #ifndef KAP_API_CONSOLE_CHANGES_H
 #define KAP_API_CONSOLE_CHANGES_H
 
-#include "alerts/notify/history.h"
+#include "history/entries.h"
 #include "base/json.h"
 
 struct kap_changes;

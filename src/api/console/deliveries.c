@@ -12,6 +12,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
+#include "history/history.h"
 
 #include <stdlib.h>
 
@@ -181,8 +182,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     kap_json_link(&l.j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
     kap_json_key(&l.j, "deliveries");
     kap_json_array(&l.j);
-    if (api->history.read)
-        api->history.read(api->history.ctx, &q, &l, NULL, take);
+    kap_history_read(api->history, &q, &l, NULL, take);
     kap_json_array_end(&l.j);
     kap_json_member_u64(&l.j, "total", l.n);
     kap_json_object_end(&l.j);
@@ -348,8 +348,7 @@ static void list_handlers(void *ctx, struct kap_request *rq)
     if (api->dead_letters && api->dead_letters->count)
         h.dead_letters = (json_int_t)api->dead_letters->count(api->dead_letters->ctx);
     kap_topics_each_handler(api->topics, add_defined, &h);
-    if (api->history.read)
-        api->history.handlers(api->history.ctx, add_fare, &h);
+    kap_history_each_handler(api->history, add_fare, &h);
     if (api->outbox.stuck)
         api->outbox.stuck(api->outbox.ctx, add_waiting, &h);
     KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(api, rq, KAP_STR(KAP_HTTP_BASE "/alerts/handlers"),

@@ -13,6 +13,8 @@
 #include "base/lock.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "history/history.h"
+#include "history/point_rate.h"
 #include "stream/engine/engine.h"
 #include "tasks/task.h"
 #include "api/console/routes.h"
@@ -82,7 +84,7 @@ static void count_waiting(void *ctx, const struct kap_stuck_handler *s)
 static void write_points(const struct kap_api *api, double a_second, struct kap_json *j)
 {
     double v[KAP_CURVE_POINTS];
-    const size_t n = api->curve ? api->curve(api->curve_ctx, v) : 0;
+    const size_t n = kap_point_rate_read(api->point_rate, v);
     kap_json_member_f64(j, "points-per-second", n > 2 ? (v[n - 2] + v[n - 3]) / 2 : a_second);
     kap_json_key(j, "points-per-second-hour");
     kap_json_array(j);
@@ -241,8 +243,7 @@ static json_t *away_since(const struct kap_api *api, const char *member)
     struct leaving l = { .member = member };
     struct kap_json_tree tree;
     struct kap_json j;
-    if (api->history.log)
-        api->history.log(api->history.ctx, find_leaving, &l);
+    kap_history_read_notes(api->history, find_leaving, &l);
     kap_json_tree_init(&j, &tree);
     kap_json_time(&j, l.at_ns ? l.at_ns : kap_clock_wall(api->clock));
     return kap_json_tree_done(&j);
@@ -370,8 +371,7 @@ static void show_log(void *ctx, struct kap_request *rq)
     kap_json_object(&l.j);
     kap_json_key(&l.j, "entries");
     kap_json_array(&l.j);
-    if (api->history.log)
-        api->history.log(api->history.ctx, add_note, &l);
+    kap_history_read_notes(api->history, add_note, &l);
     kap_json_array_end(&l.j);
     kap_json_object_end(&l.j);
     json_t *answer = kap_json_tree_done(&l.j);

@@ -8,6 +8,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
+#include "history/history.h"
 
 struct listing {
     struct kap_json j;
@@ -80,13 +81,12 @@ static void list_changes(void *ctx, struct kap_request *rq)
     kap_json_member_time(&l.j, "from", q.from_ns);
     if (q.to_ns != INT64_MAX)
         kap_json_member_time(&l.j, "to", q.to_ns);
-    const int64_t since_ns = api->history.read ? api->history.known_since(api->history.ctx) : 0;
+    const int64_t since_ns = kap_history_known_since(api->history);
     if (since_ns)
         kap_json_member_time(&l.j, "known-since", since_ns);
     kap_json_key(&l.j, "changes");
     kap_json_array(&l.j);
-    if (api->history.read)
-        api->history.read(api->history.ctx, &q, &l, take, NULL);
+    kap_history_read(api->history, &q, &l, take, NULL);
     kap_json_array_end(&l.j);
     kap_json_member_u64(&l.j, "total", l.n);
     kap_json_object_end(&l.j);

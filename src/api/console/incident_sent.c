@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "alerts/incidents/incidents.h"
+#include "history/history.h"
 
 enum { MOST = 100000 }; /* notifications that are looked at, the latest ones */
 
@@ -120,8 +121,7 @@ json_t *kap_incident_sent(const struct kap_api *api, struct kap_request *rq, int
     struct kap_json j;
     void *e;
     kap_gather_absent(api, rq, &q);
-    if (api->history.read)
-        api->history.read(api->history.ctx, &q, &r, NULL, take);
+    kap_history_read(api->history, &q, &r, NULL, take);
     kap_incidents_lock(api->incidents); /* not while the history is read, which may take long */
     const struct kap_incident *wanted = only.n ? kap_incidents_find(api->incidents, only) : NULL;
     for (size_t i = 0; i < r.n; i++) {

@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "history/history.h"
 
 struct rows { /* that have no text yet */
     struct kap_map *all;
@@ -69,8 +70,8 @@ void kap_sent_texts_add(const struct kap_api *api, const struct kap_history_quer
         if (!ended)
             wanted.from_ns = 0; /* it may have been tried for days */
     }
-    if (api->history.sent && kap_map_len(r.all))
-        api->history.sent(api->history.ctx, &wanted, take, &r);
+    if (kap_map_len(r.all))
+        kap_history_read_messages(api->history, &wanted, take, &r);
     kap_map_free(r.all);
     kap_buf_done(&r.key);
 }

@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "history/history.h"
 
 enum { SHOWN = 200 };
 
@@ -219,8 +220,8 @@ static void write_kept_back(const struct kap_api *api, struct kap_request *rq, c
     struct kept_back k = { .s = s, .from_ns = now_ns - 24 * KAP_HOUR, .alerts = json_object() };
     struct kap_history_query q = { .from_ns = k.from_ns, .to_ns = INT64_MAX };
     kap_gather_absent(api, rq, &q);
-    api->history.read(api->history.ctx, &q, &k, note_alert, NULL);
-    api->history.read(api->history.ctx, &q, &k, NULL, add_kept);
+    kap_history_read(api->history, &q, &k, note_alert, NULL);
+    kap_history_read(api->history, &q, &k, NULL, add_kept);
     ask_others(api, rq, &k);
     kap_json_key(j, "kept-back");
     kap_json_object(j);
@@ -268,8 +269,7 @@ void silence_preview(const struct kap_api *api, struct kap_request *rq, json_t *
         write_rows(&s, &open, ANY_LEVEL, "loud", "loud-events", &j);
         kap_json_member_u64(&j, "others", count_fits(&s, &open, NO));
         alert_select_done(&open);
-        if (api->history.read)
-            write_kept_back(api, rq, &s, &j);
+        write_kept_back(api, rq, &s, &j);
         kap_json_object_end(&j);
         kap_reply_body(rq, 200, NULL);
     } else {

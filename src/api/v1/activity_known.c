@@ -7,6 +7,7 @@
 #include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "history/history.h"
 
 #include <jansson.h>
 
@@ -92,8 +93,7 @@ void activity_known_write(const struct kap_api *api, struct kap_buf *out)
     kap_json_object(&j);
     kap_json_key(&j, "past");
     kap_json_array(&j);
-    if (api->history.past)
-        api->history.past(api->history.ctx, write_past, &j);
+    kap_history_each_task(api->history, write_past, &j);
     kap_json_array_end(&j);
     kap_json_key(&j, "runs");
     kap_json_array(&j);
@@ -181,8 +181,7 @@ struct activity_known *activity_known_new(const struct kap_api *api, bool is_inn
     k->arena = kap_arena_new();
     k->tasks = kap_map_new();
     k->today = kap_clock_wall(api->clock) / (24 * KAP_HOUR);
-    if (api->history.past)
-        api->history.past(api->history.ctx, add_past, k);
+    kap_history_each_task(api->history, add_past, k);
     if (api->peers && !is_inner)
         add_others(api, k);
     return k;

@@ -12,6 +12,7 @@
 #include "base/members.h"
 #include "base/stats.h"
 #include "base/uuid.h"
+#include "history/entries.h"
 
 struct kap_json;            /* base/json.h */
 struct kap_tasks;           /* tasks/task.h */
@@ -91,10 +92,8 @@ struct kap_api {
     struct kap_changes *changes;     /* NULL: there is no stream of changes */
     struct kap_incidents *incidents; /* NULL: there are none */
     struct kap_oncall *oncall;
-    struct kap_history_service history; /* read NULL: there is none */
-    /* Points a second in each half minute, the oldest first; the last is not over. Returns how many; may be NULL. */
-    size_t (*curve)(void *ctx, double ret[KAP_CURVE_POINTS]);
-    void *curve_ctx;
+    struct kap_history *history;
+    struct kap_point_rate *point_rate;
     struct kap_users *users;
     struct kap_audit *audit; /* NULL: there is none */
     struct kap_crashes *crashes;

@@ -9,6 +9,7 @@
 #include "config/definitions/handlers.h"
 #include "config/definitions/overrides.h"
 #include "config/definitions/silences.h"
+#include "history/history.h"
 #include "lang/tick/tick.h"
 #include "tasks/task.h"
 
@@ -228,11 +229,11 @@ static void add_raised(const struct making *m)
 {
     const struct kap_str other = kap_body_str(m->body, "compare"), id = kap_body_str(m->body, "task");
     const bool as_it_is = id.n && !json_object_get(m->body, "script") && !json_object_get(m->body, "vars");
-    if ((!other.n && !as_it_is) || !m->api->history.read)
+    if (!other.n && !as_it_is)
         return;
     json_t *list = json_array();
     const struct kap_history_query q = { .from_ns = m->from_ns, .to_ns = m->to_ns, .task = other.n ? other : id };
-    m->api->history.read(m->api->history.ctx, &q, list, note_raised, NULL);
+    kap_history_read(m->api->history, &q, list, note_raised, NULL);
     json_object_set_new(m->to, "raised", json_pack("{s:i,s:o}", "script", other.n ? 1 : 0, "alerts", list));
 }
 

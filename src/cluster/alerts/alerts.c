@@ -49,7 +49,7 @@ static void forget_handler(void *ctx, struct kap_str topic, struct kap_str id)
 {
     struct kap_alerts *a = ctx;
     kap_dispatch_forget(a->dispatch, topic, id);
-    kap_console_forget(a->opts.console, topic, id);
+    kap_history_forget_handler(a->opts.history, topic, id);
 }
 
 /* The store is being read, so the history gets it by the queue, as a change without a topic. */

@@ -12,7 +12,7 @@
 #include "base/liveness.h"
 #include "config/config.h"
 #include "cluster/membership/cluster.h"
-#include "history/console.h"
+#include "history/history.h"
 #include "base/loop.h"
 #include "config/definitions/overrides.h"
 
@@ -25,7 +25,7 @@ struct kap_alerts_options {
     const struct kap_identity *identity;
     const char *data_dir;
     struct kap_str hostname;
-    struct kap_console *console; /* receives all changes */
+    struct kap_history *history; /* receives all changes */
 };
 
 struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts);

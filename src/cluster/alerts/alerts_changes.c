@@ -11,9 +11,9 @@ static void changed(void *ctx, const struct kap_alert_change *c)
 {
     const struct kap_alerts *a = ctx;
     if (c->result.handler)
-        kap_console_notified(a->opts.console, c->alert.id, &c->result);
+        kap_history_report_result(a->opts.history, c->alert.id, &c->result);
     else
-        kap_console_changed(a->opts.console, &c->alert, c->is_held, c->is_stored);
+        kap_history_add_change(a->opts.history, &c->alert, c->is_held, c->is_stored);
 }
 
 /* --- alerts that join an acknowledged incident --- */
@@ -97,7 +97,7 @@ static int64_t earlier(int64_t a, int64_t b)
 static int64_t settled(void *ctx)
 {
     struct kap_alerts *a = ctx;
-    int64_t again_ms = kap_console_settled(a->opts.console);
+    int64_t again_ms = kap_history_flush(a->opts.history);
     kap_lock(&a->stored_lock);
     acknowledge_all(a, a->stored != NULL);
     if (a->stored && a->decides && kap_stored_silences_sweep(a->stored, has_ended, a->topics) > 0)
@@ -132,12 +132,12 @@ void kap_alerts_store_silences(struct kap_alerts *a, struct kap_stored_silences 
 void alerts_tried(void *ctx, const struct kap_dispatch_try *t)
 {
     struct kap_alerts *a = ctx;
-    kap_console_tried(a->opts.console, t);
+    kap_history_add_attempt(a->opts.history, t);
     kap_alert_changes_wake(a->changes); /* to write the history, and a new key of links */
 }
 
 bool alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
     const struct kap_alerts *a = ctx;
-    return kap_incidents_name_of(kap_console_incidents(a->opts.console), events, n, out);
+    return kap_incidents_name_of(kap_history_incidents(a->opts.history), events, n, out);
 }

@@ -61,7 +61,7 @@ void alerts_note_result(struct kap_alerts *a, const struct kap_notification_resu
     struct kap_event_state state;
     if (!kap_topics_result(a->topics, r))
         return;
-    if (kap_console_is_watched(a->opts.console))
+    if (kap_history_is_watched(a->opts.history))
         report_result(a, r);
     if (r->result == KAP_RESULT_RETRYING && kap_topics_state(a->topics, r->row.topic, r->row.id, &state, NULL))
         kap_delivery_state_changed(a->delivery, r->row.topic, r->row.id, state.time_ns);
@@ -104,7 +104,7 @@ static struct kap_graph *graph(void *ctx, struct kap_str id)
 static size_t elders(void *ctx, const struct kap_listed_alert *alert, struct kap_arena *arena, struct kap_row_name *ret,
                      size_t most)
 {
-    struct kap_incidents *all = kap_console_incidents(((const struct kap_alerts *)ctx)->opts.console);
+    struct kap_incidents *all = kap_history_incidents(((const struct kap_alerts *)ctx)->opts.history);
     size_t n = 0;
     kap_incidents_lock(all);
     const struct kap_incident *in = kap_incidents_at(all, alert->id, alert->open_ns);
@@ -118,7 +118,7 @@ static size_t elders(void *ctx, const struct kap_listed_alert *alert, struct kap
 
 static struct kap_storm storm(void *ctx, const struct kap_listed_alert *alert)
 {
-    struct kap_incidents *all = kap_console_incidents(((const struct kap_alerts *)ctx)->opts.console);
+    struct kap_incidents *all = kap_history_incidents(((const struct kap_alerts *)ctx)->opts.history);
     struct kap_storm ret = { 0 };
     kap_incidents_lock(all);
     const struct kap_incident *in = kap_incidents_of(all, alert);

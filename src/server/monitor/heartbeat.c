@@ -10,6 +10,7 @@
 #include "base/shadow.h"
 #include "base/json_member.h"
 #include "base/timer.h"
+#include "history/history.h"
 #include "server/monitor/heartbeat_data.h"
 #include "cluster/membership/http_client.h"
 
@@ -147,8 +148,7 @@ static void find_refusing(struct stuck *all)
 {
     const struct kap_api *api = all->h->api;
     struct refusing r = { all, json_object() };
-    if (api->history.read)
-        api->history.handlers(api->history.ctx, note_attempt, &r);
+    kap_history_each_handler(api->history, note_attempt, &r);
     ask_others(all, KAP_HTTP_BASE "/alerts/handlers", note_their_attempts, &r);
     if (r.has_any && api->dead_letters) {
         struct kap_json_tree tree;

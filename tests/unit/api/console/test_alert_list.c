@@ -1,5 +1,5 @@
 /* The list of alerts: order, folding, acknowledgements, silences. */
-#include "test.h"
+#include "storage/dir.h"
 
 #include "alerts/state/list.h"
 #include "alerts/state/topics.h"
@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 #include "alerts/incidents/incidents.h"
+#include "history/history.h"
 
 #include <jansson.h>
 
@@ -29,12 +30,30 @@ static void note_change(void *ctx, const struct kap_alert_change *c)
     (void)kap_incidents_note(api.incidents, &c->alert);
 }
 
+static bool is_watched(void *ctx)
+{
+    return false;
+}
+
+static void open_history(void)
+{
+    static const char *const env[] = { NULL };
+    struct kap_config *config;
+    struct kap_error err;
+    OK(kap_config_load(&(struct kap_config_args){ .path = "/dev/null", .env = env }, &config, &err), &err);
+    api.history = kap_history_new(config, &clock_of_test, test_dir, "00000000-0000-4000-8000-000000000001",
+                                  &(struct kap_history_listener){ .is_watched = is_watched });
+    kap_config_free(config);
+}
+
 static int start(void **cmocka_state)
 {
     struct kap_error err;
     definitions = kap_definitions_memory();
     registry = kap_silences_new();
     api = (struct kap_api){ .clock = &clock_of_test };
+    assert_int_equal(make_test_dir(cmocka_state), 0);
+    open_history();
     api.incidents = kap_incidents_new();
     changes = kap_alert_changes_new(&(struct kap_alert_changes_options){ .changed = note_change });
     api.topics = kap_topics_new(
@@ -51,7 +70,8 @@ static int stop(void **cmocka_state)
     kap_alert_changes_free(changes);
     kap_incidents_free(api.incidents);
     kap_definitions_memory_free(definitions);
-    return 0;
+    kap_history_free(api.history);
+    return drop_test_dir(cmocka_state);
 }
 
 /* `tags`: "host=a,dc=b" */
@@ -266,26 +286,22 @@ TEST(a_row_knows_how_many_were_open)
             assert_string_equal(curve(key_of(&l, i, arena)), "0 1 2 3 4 3");
 }
 
-/* What ended long ago is known to the history alone. */
-static void read_history(void *ctx, const struct kap_history_query *q, void *fn_ctx,
-                         bool (*change)(void *fn_ctx, const struct kap_recorded_change *c),
-                         bool (*delivery)(void *fn_ctx, const struct kap_recorded_delivery *d))
+/* Records an alert that began six hours ago, and ended an hour later. */
+static void record_ended_alert(const char *task, const char *dc)
 {
-    static const struct {
-        const char *dc;
-        int opened_h, ended_h;
-    } past[] = { { "north", 6, 5 }, { "south", 6, 5 } };
-    assert_int_equal(q->from_ns / KAP_MINUTE, (NOW_NS - 450 * KAP_MINUTE) / KAP_MINUTE);
-    assert_string_equal(q->task.p, "hours");
-    for (size_t i = 0; i < KAP_COUNT(past); i++) {
-        struct kap_recorded_change c = { .alert = { .task = KAP_STR("hours"), .id = KAP_STR("past") } };
-        const struct kap_tag dc = { kap_sym_c("dc"), kap_str(past[i].dc) };
-        c.alert.tags = kap_tags_new(&dc, 1);
-        c.alert.open_ns = NOW_NS - past[i].opened_h * KAP_HOUR;
-        c.at_ns = c.alert.time_ns = NOW_NS - past[i].ended_h * KAP_HOUR;
-        assert_true(change(fn_ctx, &c));
-        kap_tags_unref(c.alert.tags);
-    }
+    const struct kap_tag tag = { kap_sym_c("dc"), kap_str(dc) };
+    const struct kap_listed_alert a = { .task = kap_str(task),
+                                        .node = KAP_STR("alert2"),
+                                        .id = kap_str(dc),
+                                        .message = KAP_STR("ended"),
+                                        .topics = { kap_sym_c("t") },
+                                        .ntopics = 1,
+                                        .tags = kap_tags_new(&tag, 1),
+                                        .open_ns = NOW_NS - 6 * KAP_HOUR,
+                                        .time_ns = NOW_NS - 5 * KAP_HOUR,
+                                        .changed_ns = NOW_NS - 5 * KAP_HOUR };
+    kap_history_add_change(api.history, &a, false, false);
+    kap_tags_unref(a.tags);
 }
 
 TEST(a_row_knows_how_it_was_before_it_began)
@@ -300,11 +316,12 @@ TEST(a_row_knows_how_it_was_before_it_began)
     struct kap_alert_list l;
     struct kap_error err;
     const struct kap_alert_query folded = { .task = KAP_STR("hours"), .fold = KAP_STR("true") };
-    api.history.read = read_history;
+    record_ended_alert("hours", "north");
+    record_ended_alert("hours", "south");
+    record_ended_alert("other", "north");
     OK(kap_alert_list(&api, &folded, arena, &l, &err), &err);
     assert_int_equal(l.n, 1);
     assert_string_equal(curve(key_of(&l, 0, arena)), "0 1 0 3");
-    api.history.read = NULL;
 }
 
 /* A row is named after what distinguishes its alerts. */

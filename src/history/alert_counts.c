@@ -1,4 +1,4 @@
-#include "history/console_past.h"
+#include "history/alert_counts.h"
 
 #include "base/duration.h"
 #include "base/lock.h"
@@ -23,7 +23,7 @@ struct past {
     struct day days[DAYS];
 };
 
-struct kap_console_past {
+struct kap_alert_counts {
     kap_mutex lock;
     struct kap_map *tasks;  /* task ID -> struct past */
     _Atomic size_t changes; /* since the latest record; read without the lock, like the next member */
@@ -32,7 +32,7 @@ struct kap_console_past {
 
 /* --- counting; with the lock held --- */
 
-static struct past *past_of(struct kap_console_past *p, struct kap_str task)
+static struct past *past_of(struct kap_alert_counts *p, struct kap_str task)
 {
     struct past *t = kap_map_get(p->tasks, task);
     if (!t) {
@@ -51,7 +51,7 @@ static struct day *day_of(struct past *t, int64_t number)
     return d->number == number ? d : NULL;
 }
 
-void kap_console_past_changed(struct kap_console_past *p, struct kap_str task, enum kap_level level, int64_t at_ns,
+void kap_alert_counts_changed(struct kap_alert_counts *p, struct kap_str task, enum kap_level level, int64_t at_ns,
                               int64_t open_ns)
 {
     if (task.n == 0 || at_ns < 0)
@@ -71,7 +71,7 @@ void kap_console_past_changed(struct kap_console_past *p, struct kap_str task, e
     kap_unlock(&p->lock);
 }
 
-void kap_console_past_notified(struct kap_console_past *p, struct kap_str task, int64_t at_ns)
+void kap_alert_counts_notified(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns)
 {
     if (task.n == 0 || at_ns < 0)
         return;
@@ -82,7 +82,7 @@ void kap_console_past_notified(struct kap_console_past *p, struct kap_str task, 
     kap_unlock(&p->lock);
 }
 
-void kap_console_past_known(struct kap_console_past *p, struct kap_str task, int64_t at_ns)
+void kap_alert_counts_known(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns)
 {
     if (task.n == 0)
         return;
@@ -95,7 +95,7 @@ void kap_console_past_known(struct kap_console_past *p, struct kap_str task, int
 
 /* --- storing --- */
 
-bool kap_console_past_is_due(struct kap_console_past *p, int64_t now_ns)
+bool kap_alert_counts_is_due(struct kap_alert_counts *p, int64_t now_ns)
 {
     if (!p->written_ns)
         p->written_ns = now_ns;
@@ -123,7 +123,7 @@ static void write_one(struct kap_snap *w, struct kap_str task, const struct past
     }
 }
 
-void kap_console_past_write(struct kap_console_past *p, int64_t now_ns, void (*fn)(void *ctx, struct kap_str part),
+void kap_alert_counts_write(struct kap_alert_counts *p, int64_t now_ns, void (*fn)(void *ctx, struct kap_str part),
                             void *ctx)
 {
     KAP_AUTO_BUF struct kap_buf part = { 0 };
@@ -150,7 +150,7 @@ void kap_console_past_write(struct kap_console_past *p, int64_t now_ns, void (*f
     kap_unlock(&p->lock);
 }
 
-static void read_one(struct kap_console_past *p, struct kap_snap *r)
+static void read_one(struct kap_alert_counts *p, struct kap_snap *r)
 {
     const struct kap_str task = kap_snap_get_bytes(r);
     const uint64_t alerts = kap_snap_get_u64(r);
@@ -176,7 +176,7 @@ static void read_one(struct kap_console_past *p, struct kap_snap *r)
     }
 }
 
-bool kap_console_past_read(struct kap_console_past *p, struct kap_str part)
+bool kap_alert_counts_read(struct kap_alert_counts *p, struct kap_str part)
 {
     struct kap_snap r;
     if (kap_snap_reader_since(&r, part, OLDEST, VERSION, NULL) != KAP_OK)
@@ -191,7 +191,7 @@ bool kap_console_past_read(struct kap_console_past *p, struct kap_str part)
 
 /* --- queries --- */
 
-void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, const struct kap_history_task *t),
+void kap_alert_counts_each(struct kap_alert_counts *p, void (*fn)(void *ctx, const struct kap_history_task *t),
                            void *ctx)
 {
     size_t i = 0;
@@ -212,15 +212,15 @@ void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, con
 
 /* --- life --- */
 
-struct kap_console_past *kap_console_past_new(void)
+struct kap_alert_counts *kap_alert_counts_new(void)
 {
-    struct kap_console_past *p = KAP_NEW(struct kap_console_past);
-    kap_mutex_init(&p->lock, "history/console_past");
+    struct kap_alert_counts *p = KAP_NEW(struct kap_alert_counts);
+    kap_mutex_init(&p->lock, "history/alert_counts");
     p->tasks = kap_map_new();
     return p;
 }
 
-void kap_console_past_free(struct kap_console_past *p)
+void kap_alert_counts_free(struct kap_alert_counts *p)
 {
     size_t i = 0;
     void *value;

@@ -1,4 +1,4 @@
-#include "history/curve.h"
+#include "history/point_rate.h"
 
 #include "base/clock.h"
 #include "base/duration.h"
@@ -10,7 +10,7 @@ struct count {
     int64_t at_ns, points;
 };
 
-struct kap_curve {
+struct kap_point_rate {
     uv_timer_t timer;
     struct kap_engine *engine;
     kap_mutex lock;
@@ -18,14 +18,14 @@ struct kap_curve {
     size_t n;
 };
 
-static struct count count_now(const struct kap_curve *c)
+static struct count count_now(const struct kap_point_rate *c)
 {
     struct kap_engine_stats st;
     kap_engine_stats(c->engine, &st);
     return (struct count){ kap_clock_mono(&kap_clock_system), st.points };
 }
 
-static void take(struct kap_curve *c)
+static void take(struct kap_point_rate *c)
 {
     const struct count now = count_now(c);
     kap_lock(&c->lock);
@@ -43,9 +43,8 @@ static double rate(struct count from, struct count to)
     return (double)(to.points - from.points) * (double)KAP_S / (double)KAP_MAX(to.at_ns - from.at_ns, KAP_MS);
 }
 
-size_t kap_curve_read(void *curve, double ret[KAP_CURVE_POINTS])
+size_t kap_point_rate_read(struct kap_point_rate *c, double ret[KAP_CURVE_POINTS])
 {
-    struct kap_curve *c = curve;
     const struct count now = count_now(c);
     size_t n = 0;
     kap_lock(&c->lock);
@@ -55,11 +54,11 @@ size_t kap_curve_read(void *curve, double ret[KAP_CURVE_POINTS])
     return n;
 }
 
-struct kap_curve *kap_curve_new(struct kap_loop *loop, struct kap_engine *engine)
+struct kap_point_rate *kap_point_rate_new(struct kap_loop *loop, struct kap_engine *engine)
 {
-    struct kap_curve *c = KAP_NEW(struct kap_curve);
+    struct kap_point_rate *c = KAP_NEW(struct kap_point_rate);
     c->engine = engine;
-    kap_mutex_init(&c->lock, "history/curve");
+    kap_mutex_init(&c->lock, "history/point_rate");
     uv_timer_init(kap_loop_uv(loop), &c->timer);
     c->timer.data = c;
     take(c);
@@ -67,13 +66,13 @@ struct kap_curve *kap_curve_new(struct kap_loop *loop, struct kap_engine *engine
     return c;
 }
 
-void kap_curve_close(struct kap_curve *c)
+void kap_point_rate_close(struct kap_point_rate *c)
 {
     if (c)
         uv_close((uv_handle_t *)&c->timer, NULL);
 }
 
-void kap_curve_free(struct kap_curve *c)
+void kap_point_rate_free(struct kap_point_rate *c)
 {
     if (!c)
         return;

@@ -1,5 +1,5 @@
 /* Versions 1 and 2 of the history had a record for each change and each delivery. */
-#include "history/history.h"
+#include "history/chapters.h"
 
 #include "stream/runtime/snapshot.h"
 

@@ -1,4 +1,4 @@
-#include "history/console_sent.h"
+#include "history/message_texts.h"
 
 #include "base/data/binary.h"
 #include "base/duration.h"
@@ -10,7 +10,7 @@ enum { RECORD_VERSION = 1 };
 enum { MOST_A_SECOND = 100 }; /* if there are more, their texts are mostly similar */
 enum form { TEXT, EVENT };    /* the binary form of an event takes a quarter of its JSON */
 
-struct kap_console_sent {
+struct kap_message_texts {
     struct kap_journal *journal, *copies;
     bool fails;            /* the last flush failed, which was logged */
     struct kap_buf record; /* scratch */
@@ -54,7 +54,7 @@ static void write_text(struct kap_buf *out, const struct kap_dispatch_outcome *o
     kap_buf_add(out, text);
 }
 
-static bool is_one_of_few(struct kap_console_sent *s, int64_t now_ns)
+static bool is_one_of_few(struct kap_message_texts *s, int64_t now_ns)
 {
     if (now_ns / KAP_S != s->second) {
         s->second = now_ns / KAP_S;
@@ -64,8 +64,8 @@ static bool is_one_of_few(struct kap_console_sent *s, int64_t now_ns)
 }
 
 /* Called for every notification, so an event is encoded directly into the record. */
-void kap_console_sent_add(struct kap_console_sent *s, const struct kap_dispatch_try *t,
-                          const struct kap_dispatch_outcome *o, int64_t ended_ns)
+void kap_message_texts_add(struct kap_message_texts *s, const struct kap_dispatch_try *t,
+                           const struct kap_dispatch_outcome *o, int64_t ended_ns)
 {
     if (!s || (!t->sent.bytes && !t->sent.is_event) || !is_one_of_few(s, ended_ns))
         return;
@@ -85,7 +85,7 @@ void kap_console_sent_add(struct kap_console_sent *s, const struct kap_dispatch_
     kap_journal_add(s->journal, ended_ns, kap_buf_str(record));
 }
 
-void kap_console_sent_flush(struct kap_console_sent *s)
+void kap_message_texts_flush(struct kap_message_texts *s)
 {
     struct kap_error err;
     if (!s)
@@ -143,8 +143,8 @@ static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
     return rd->fn(rd->ctx, &t);
 }
 
-void kap_console_sent_read(struct kap_console_sent *s, const struct kap_history_query *q,
-                           bool (*fn)(void *ctx, const struct kap_history_message *t), void *ctx)
+void kap_message_texts_read(struct kap_message_texts *s, const struct kap_history_query *q,
+                            bool (*fn)(void *ctx, const struct kap_history_message *t), void *ctx)
 {
     struct reading rd = { q, fn, ctx };
     if (!s)
@@ -155,15 +155,15 @@ void kap_console_sent_read(struct kap_console_sent *s, const struct kap_history_
 
 /* --- life --- */
 
-struct kap_console_sent *kap_console_sent_new(struct kap_journal *journal, struct kap_journal *copies)
+struct kap_message_texts *kap_message_texts_new(struct kap_journal *journal, struct kap_journal *copies)
 {
-    struct kap_console_sent *s = KAP_NEW(struct kap_console_sent);
+    struct kap_message_texts *s = KAP_NEW(struct kap_message_texts);
     s->journal = journal;
     s->copies = copies;
     return s;
 }
 
-void kap_console_sent_free(struct kap_console_sent *s)
+void kap_message_texts_free(struct kap_message_texts *s)
 {
     if (!s)
         return;

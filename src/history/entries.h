@@ -1,7 +1,7 @@
-/* The records of the history of alerts and deliveries, and how they are read. history keeps them.
+/* The entries of the history of alerts and deliveries, and queries for them.
  * Ownership: what a callback gets is borrowed for the call. */
-#ifndef KAP_ALERTS_NOTIFY_HISTORY_H
-#define KAP_ALERTS_NOTIFY_HISTORY_H
+#ifndef KAP_HISTORY_ENTRIES_H
+#define KAP_HISTORY_ENTRIES_H
 
 #include "alerts/state/list.h"
 #include "base/uuid.h"
@@ -82,22 +82,6 @@ struct kap_history_query {
     bool with_absent;
     kap_uuid *present;
     size_t npresent;
-};
-
-/* What this member has seen. */
-struct kap_history_service {
-    void *ctx;
-    /* Calls one of these with each record, the newest first, until it returns false; either may be NULL. */
-    void (*read)(void *ctx, const struct kap_history_query *q, void *fn_ctx,
-                 bool (*change)(void *fn_ctx, const struct kap_recorded_change *c),
-                 bool (*delivery)(void *fn_ctx, const struct kap_recorded_delivery *d));
-    int64_t (*known_since)(void *ctx); /* 0: nothing is known */
-    void (*handlers)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_handler_health *f), void *fn_ctx);
-    void (*log)(void *ctx, bool (*fn)(void *fn_ctx, const struct kap_history_note *n), void *fn_ctx); /* likewise */
-    /* likewise */
-    void (*sent)(void *ctx, const struct kap_history_query *q,
-                 bool (*fn)(void *fn_ctx, const struct kap_history_message *t), void *fn_ctx);
-    void (*past)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_history_task *t), void *fn_ctx);
 };
 
 #endif

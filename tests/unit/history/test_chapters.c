@@ -4,7 +4,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "history/history.h"
+#include "history/chapters.h"
 
 #define NOW (20000 * 24 * KAP_HOUR)
 enum { ALERTS = 3000, HOSTS = 40 };
@@ -130,11 +130,11 @@ static bool see_delivery(void *ctx, const struct kap_recorded_delivery *d)
     return true;
 }
 
-static struct seen look(struct kap_history *h, struct kap_history_query q, int last, int step, bool deliveries)
+static struct seen look(struct kap_chapters *h, struct kap_history_query q, int last, int step, bool deliveries)
 {
     struct seen seen = { .next = last, .step = step };
     q.to_ns = q.to_ns ? q.to_ns : INT64_MAX;
-    kap_history_read(
+    kap_chapters_read(
         h, &(struct kap_history_reader){ &q, &seen, deliveries ? NULL : see_change, deliveries ? see_delivery : NULL });
     return seen;
 }
@@ -142,14 +142,14 @@ static struct seen look(struct kap_history *h, struct kap_history_query q, int l
 TEST_WITH(all_of_it_comes_back_the_newest_first, make_test_dir, drop_test_dir)
 {
     struct kap_journal *j = open_journal();
-    struct kap_history *h = kap_history_new(j, NULL, "");
+    struct kap_chapters *h = kap_chapters_new(j, NULL, "");
     struct sample s;
     for (int i = 0; i < ALERTS; i++) {
         make(&s, i);
         const struct kap_recorded_delivery d = delivery(&s, i);
-        kap_history_change(h, &s.alert, i % 3 == 0, d.last.at_ns);
-        kap_history_delivery(h, &d);
-        (void)kap_history_tick(h, d.last.at_ns); /* several chapters */
+        kap_chapters_add_change(h, &s.alert, i % 3 == 0, d.last.at_ns);
+        kap_chapters_add_delivery(h, &d);
+        (void)kap_chapters_tick(h, d.last.at_ns); /* several chapters */
         kap_tags_unref(s.tags);
     }
     for (int start = 0; start < 2; start++) {
@@ -163,12 +163,12 @@ TEST_WITH(all_of_it_comes_back_the_newest_first, make_test_dir, drop_test_dir)
         assert_int_equal(look(h, some, 999, 1, true).deliveries, 900);
         const struct kap_history_query none = { .task = KAP_STR("mem"), .handler = KAP_STR("slack0") };
         assert_int_equal(look(h, none, 0, 1, false).changes + look(h, none, 0, 1, true).deliveries, 0);
-        kap_history_free(h);
+        kap_chapters_free(h);
         kap_journal_close(j);
         j = open_journal();
-        h = kap_history_new(j, NULL, "");
+        h = kap_chapters_new(j, NULL, "");
     }
-    kap_history_free(h);
+    kap_chapters_free(h);
     kap_journal_close(j);
 }
 
@@ -252,14 +252,14 @@ TEST_WITH(records_of_earlier_versions_are_read, make_test_dir, drop_test_dir)
         old_change(j, i < 10 ? 1 : 2, i);
         old_delivery(j, i < 10 ? 1 : 2, i);
     }
-    struct kap_history *h = kap_history_new(j, NULL, "");
+    struct kap_chapters *h = kap_chapters_new(j, NULL, "");
     struct sample s;
     make(&s, 20);
-    kap_history_change(h, &s.alert, false, NOW + 20 * KAP_MS);
+    kap_chapters_add_change(h, &s.alert, false, NOW + 20 * KAP_MS);
     kap_tags_unref(s.tags);
     assert_int_equal(look(h, (struct kap_history_query){ 0 }, 20, 1, false).changes, 21);
     assert_int_equal(look(h, (struct kap_history_query){ 0 }, 19, 1, true).deliveries, 20);
-    kap_history_free(h);
+    kap_chapters_free(h);
     kap_journal_close(j);
 }
 
@@ -267,17 +267,17 @@ TEST_WITH(records_of_earlier_versions_are_read, make_test_dir, drop_test_dir)
 TEST_WITH(damaged_records_end_nothing, make_test_dir, drop_test_dir)
 {
     struct kap_journal *j = open_journal();
-    struct kap_history *h = kap_history_new(j, NULL, "");
+    struct kap_chapters *h = kap_chapters_new(j, NULL, "");
     struct sample s;
     make(&s, 1);
-    kap_history_change(h, &s.alert, false, NOW + KAP_MS);
+    kap_chapters_add_change(h, &s.alert, false, NOW + KAP_MS);
     kap_tags_unref(s.tags);
-    kap_history_end_chapter(h);
+    kap_chapters_end(h);
     const char bad[] = { 3, 2, 2, 5, 9, 1, 1, 1, 1 };
     for (size_t n = 0; n <= sizeof bad; n++)
         kap_journal_add(j, NOW + 2 * KAP_MS, kap_strn(bad, n));
     assert_int_equal(look(h, (struct kap_history_query){ 0 }, 1, 1, false).changes, 1);
-    kap_history_free(h);
+    kap_chapters_free(h);
     kap_journal_close(j);
 }
 
