@@ -32,7 +32,7 @@ static const char *const order[] = {
     "replay",
     "replay/record",
     "once/once",
-    "server/proxy",
+    "api/v1/proxy_rpc",
     "once/standby",
     "membership/peers:call",
     "members/consent",

@@ -1,6 +1,5 @@
 /* Work that the replicas of a task do once for all of them, because it has an external effect, or because its
- * result may differ each time. One replica does it, and the others get its result. Code with such work gets a
- * struct kap_once; on a server without a cluster it just does the work.
+ * result may differ each time. One replica does it, and the others get its result (cluster/once/once.h).
  * Ownership: all is borrowed for the call; the caller frees the data. */
 #ifndef KAP_BASE_ONCE_H
 #define KAP_BASE_ONCE_H
@@ -31,12 +30,6 @@ enum kap_once_end {
     KAP_ONCE_RAN,   /* run() was called, successful or not */
     KAP_ONCE_KNOWN, /* another replica did it, or did it first; the result is in *ret */
     KAP_ONCE_CANCELLED,
-};
-
-struct kap_once {
-    void *ctx;
-    /* Waits until the work is done. Any thread but the control loop's. */
-    enum kap_once_end (*run)(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret);
 };
 
 #endif

@@ -1,4 +1,5 @@
 sources += files(
+    'certificates.c',
     'check.c',
     'config.c',
     'environment.c',

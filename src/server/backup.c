@@ -1,5 +1,6 @@
 #include "server/backup.h"
 
+#include "api/v1/resource.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -104,8 +105,8 @@ static enum kap_status make_in(struct kap_cluster *c, struct kap_alerts *a, stru
 }
 
 /* A backup is needed most when the disk of data_dir is full or fails. */
-enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
-                                const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
+static enum kap_status make_backup(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
+                                   const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
     const char *temporary = getenv("TMPDIR");
     if (make_in(c, a, audit, data_dir, ret_fd, ret_bytes, err) == KAP_OK)
@@ -264,3 +265,50 @@ enum kap_status kap_backup_take_up(const struct kap_restored *r, struct kap_erro
     KAP_TRY(take_audit(r, catalog, err));
     return leave_old_machine(r, err); /* opens the database: from here on it is this server's */
 }
+
+/* --- the route --- */
+
+struct copy {
+    int fd;
+};
+
+static int64_t read_copy(void *ctx, uint64_t offset, char *buf, size_t n)
+{
+    const struct copy *c = ctx;
+    const ssize_t got = pread(c->fd, buf, n, (off_t)offset);
+    return got > 0 ? got : -1;
+}
+
+static void copy_done(void *ctx)
+{
+    struct copy *c = ctx;
+    close(c->fd);
+    kap_free(c);
+}
+
+static void send_backup(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    uint64_t size;
+    int fd;
+    const enum kap_status st = make_backup(api->cluster, api->alerts, api->audit, api->data_dir, &fd, &size, &err);
+    if (st != KAP_OK) {
+        kap_reply_failure(rq, st, &err);
+        return;
+    }
+    struct copy *c = KAP_NEW(struct copy);
+    c->fd = fd;
+    kap_reply_stream(rq, 200,
+                     &(struct kap_stream){ .ctx = c,
+                                           .size = size,
+                                           .content_type = "application/octet-stream",
+                                           .file_name = "catalog.db",
+                                           .read = read_copy,
+                                           .done = copy_done });
+}
+
+const struct kap_route kap_routes_backup[] = {
+    { "GET", "/storage/backup", send_backup, KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, .audit = "" },
+    { 0 },
+};

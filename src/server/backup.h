@@ -8,12 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct kap_alerts;
-struct kap_cluster;
+extern const struct kap_route kap_routes_backup[]; /* their context is a struct kap_api */
 
-/* A file that is open for reading and has no name any more; the caller closes it. Any thread but the loop's. */
-enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
-                                const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err);
 struct kap_restored {
     const char *data_dir, *server_id;
     bool takes_alerts; /* [alert] persist-topics */

@@ -9,10 +9,7 @@
 #include "server/notify.h"
 #include "server/routes.h"
 #include "alerts/handlers/handlers.h"
-#include "inputs/scraping/discoveries.h"
 #include "server/import/shadow.h"
-#include "stream/nodes/sideload.h"
-#include "inputs/scaling/scaling.h"
 #include "storage/damage.h"
 #include "storage/restore.h"
 #include "stream/engine/ordered.h"
@@ -120,6 +117,11 @@ static void room_at_influxdb(void *ctx)
     kap_engine_room(ctx);
 }
 
+static enum kap_once_end run_once(void *once, const struct kap_once_work *work, struct kap_once_result *ret)
+{
+    return kap_once_run_work(once, work, ret);
+}
+
 static void store_events(void *daemon)
 {
     kap_alerts_await_stored(((struct kap_daemon *)daemon)->alerts);
@@ -147,15 +149,14 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
                                              .clock = &kap_clock_system };
     kap_daemon_begin(d, KAP_PART_ORDER);
     KAP_TRY(kap_order_new(&order, &d->order, err));
-    d->api_forwarding = kap_order_service(d->order);
-    d->services.input = &d->api_forwarding;
+    d->services.order = d->order;
     kap_daemon_begin(d, KAP_PART_ONCE);
     d->once = kap_once_service_new(&(struct kap_once_service_options){ .self = d->identity.server_id,
                                                                        .loop = d->loop,
                                                                        .cluster = d->cluster,
                                                                        .peers = d->peers,
                                                                        .alerts = d->alerts });
-    d->services.once = kap_once_service_api(d->once);
+    d->services.once = d->once;
     return KAP_OK;
 }
 
@@ -198,7 +199,8 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                            .influxdb = d->influxdb,
                                            .clock = kap_engine_clock(d->engine),
                                            .zone = &kap_zone_local,
-                                           .once = d->services.once,
+                                           .run_once = run_once,
+                                           .once_ctx = d->once,
                                            .store_events = store_events,
                                            .store_state = store_state,
                                            .store_ctx = d };
@@ -293,25 +295,6 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
                           &d->oncall, err);
 }
 
-/* The server answers before there are inputs. */
-static size_t subscription_count(void *ctx)
-{
-    struct kap_inputs *in = atomic_load(&((struct kap_daemon *)ctx)->inputs);
-    return in ? kap_inputs_subscriptions(in) : 0;
-}
-
-static enum kap_status subscriptions_link(void *ctx, struct kap_error *err)
-{
-    struct kap_inputs *in = atomic_load(&((struct kap_daemon *)ctx)->inputs);
-    return in ? kap_inputs_link(in, err) : KAP_OK;
-}
-
-static enum kap_status backup(void *ctx, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
-{
-    const struct kap_daemon *d = ctx;
-    return kap_backup_make(d->cluster, d->alerts, d->audit, d->data_dir, ret_fd, ret_bytes, err);
-}
-
 /* Connections need descriptors: all that the system grants, less what databases, members and handlers use. */
 static unsigned possible_connections(int64_t wanted)
 {
@@ -328,24 +311,9 @@ static unsigned possible_connections(int64_t wanted)
     return (unsigned)most;
 }
 
-/* Whatever finds targets of scrapers, and what only scales. */
-static enum kap_status try_element(const struct kap_config *config, struct kap_str section, struct kap_str id,
-                                   struct kap_error *err)
-{
-    return kap_str_is(section, kap_swarm_section.name) ? kap_swarm_try(config, id, err)
-                                                       : kap_discoveries_try(config, section, id, err);
-}
-
-/* In shadow mode. */
-static enum kap_status add_no_member(void *ctx, struct kap_str rpc_address, struct kap_str fingerprint,
-                                     struct kap_str join_token, kap_uuid ret_id, struct kap_error *err)
-{
-    return kap_fail(err, KAP_ESTATE, "a server in shadow mode has no cluster");
-}
-
 static struct kap_records *open_records(struct kap_daemon *d)
 {
-    struct kap_records_options options = { d->identity.server_id, &kap_clock_system, &d->api_peers };
+    struct kap_records_options options = { d->identity.server_id, &kap_clock_system };
     struct kap_journal *audit = kap_audit_journal(d->audit);
     options.sets[KAP_RECORDS_AUDIT] = (struct kap_record_set){ .own = audit, .copies = audit };
     kap_history_record_sets(d->history, options.sets);
@@ -383,11 +351,6 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         d->auth = kap_auth_new(d->users, &http->shared_secret, &kap_clock_system);
         kap_auth_guard(d->auth, d->httpd);
     }
-    kap_cluster_api(d->cluster, &d->api_cluster);
-    if (kap_is_shadow())
-        d->api_cluster.add = add_no_member;
-    kap_proxy_api(d->proxy, &d->api_peers);
-    kap_alerts_dead_letters(d->alerts, &d->api_dead_letters);
     const struct kap_disk_options disk = { .loop = d->loop,
                                            .clock = &kap_clock_system,
                                            .data_dir = d->data_dir,
@@ -395,7 +358,6 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
                                            .ctx = d->alerts };
     kap_daemon_begin(d, KAP_PART_DISK);
     d->disk = kap_disk_new(&disk);
-    d->api_subscriptions = (struct kap_api_subscriptions){ d, subscription_count, subscriptions_link };
     kap_daemon_begin(d, KAP_PART_POINT_RATE);
     d->point_rate = kap_point_rate_new(d->loop, d->engine);
     d->api = (struct kap_api){
@@ -414,27 +376,18 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .users = d->users,
         .audit = d->audit,
         .records = d->records,
-        .dead_letters = &d->api_dead_letters,
-        .outbox = kap_alerts_outbox(d->alerts),
+        .alerts = d->alerts,
         .crashes = d->crashes,
-        .disk_problem = kap_disk_problem,
-        .disk_ctx = d->disk,
-        .input_log = kap_daemon_input_log_api(d->input_log),
-        .damage = kap_damage_each,
-        .waits = kap_daemon_waits,
-        .waits_ctx = d,
-        .certificates = kap_certificates_each,
-        .certificates_ctx = &d->certificates,
-        .commands = kap_alerts_commands(d->alerts),
-        .cluster = &d->api_cluster,
-        .subscriptions = &d->api_subscriptions,
-        .try_discovery = try_element,
-        .forwarding = &d->api_forwarding,
-        .peers = &d->api_peers,
+        .disk = d->disk,
+        .data_dir = d->data_dir,
+        .input_log = d->input_log,
+        .is_setting_up = &d->is_setting_up,
+        .certificates = &d->certificates,
+        .cluster = d->cluster,
+        .order = d->order,
+        .peers = d->peers,
+        .proxy = d->proxy,
         .config = d->config,
-        .backup = backup,
-        .backup_ctx = d,
-        .reload_sideload = kap_sideload_reload,
         .overrides = d->overrides,
         .handler_types = kap_handler_types,
         .influxdb = d->influxdb,
@@ -471,9 +424,9 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
     const struct kap_inputs_options options = { .config = d->config,
                                                 .overrides = d->overrides,
                                                 .engine = d->engine,
-                                                .forwarding = &d->api_forwarding,
+                                                .order = d->order,
                                                 .once = d->once,
-                                                .cluster = &d->api_cluster,
+                                                .cluster = d->cluster,
                                                 .users = d->auth ? d->users : NULL,
                                                 .hostname = d->root->hostname,
                                                 .default_rp = d->root->default_retention_policy,
@@ -481,6 +434,7 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
     struct kap_inputs *in;
     KAP_TRY(kap_inputs_new(&options, &in, err));
     atomic_store(&d->inputs, in);
+    d->api.subscriptions = kap_inputs_subscriptions(in);
     return KAP_OK;
 }
 
@@ -537,13 +491,13 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     kap_cluster_start(d->cluster);
     kap_alerts_start(d->alerts, d->cluster);
     kap_daemon_begin(d, KAP_PART_RECORD_COPIES);
-    kap_records_start(d->records);
+    kap_records_start(d->records, d->peers);
     kap_daemon_begin(d, KAP_PART_STATS);
     KAP_TRY(start_stats(d, err));
     kap_daemon_begin(d, KAP_PART_TASK_ALERTS);
     KAP_TRY(kap_task_alerts_new(&d->api, &d->task_alerts, err));
     kap_daemon_begin(d, KAP_PART_HEARTBEAT);
-    KAP_TRY(kap_heartbeat_new(&d->api, &d->services.once, &d->heartbeat, err));
+    KAP_TRY(kap_heartbeat_new(&d->api, d->once, &d->heartbeat, err));
     KAP_TRY(kap_handover_start(d->handover, err));
     kap_daemon_begin(d, KAP_PART_INPUTS);
     KAP_TRY(start_inputs(d, err));

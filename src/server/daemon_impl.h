@@ -11,21 +11,21 @@
 #include "cluster/membership/cluster.h"
 #include "api/console/changes.h"
 #include "history/history.h"
-#include "server/history/records.h"
+#include "cluster/records/records.h"
 #include "history/point_rate.h"
 #include "server/crash/crashes.h"
 #include "server/crash/watchdog.h"
-#include "server/certificates.h"
+#include "config/certificates.h"
 #include "server/daemon.h"
 #include "cluster/membership/definitions.h"
-#include "server/disk.h"
+#include "storage/disk.h"
 #include "cluster/input/order.h"
 #include "cluster/transfer/handover.h"
 #include "server/input_log.h"
 #include "server/inputs.h"
 #include "base/timer.h"
 #include "cluster/membership/peers.h"
-#include "server/proxy.h"
+#include "api/v1/proxy_rpc.h"
 #include "server/services.h"
 #include "cluster/once/once.h"
 #include "cluster/once/standby.h"
@@ -158,11 +158,6 @@ struct kap_daemon {
     struct kap_origins *origins;
     struct kap_httpd *httpd;
     _Atomic(struct kap_inputs *) inputs;
-    struct kap_api_subscriptions api_subscriptions;
-    struct kap_cluster_service api_cluster;
-    struct kap_forwarding_service api_forwarding;
-    struct kap_api_peers api_peers;
-    struct kap_dead_letter_service api_dead_letters;
     struct kap_api api;
     struct kap_deadman deadman;
     uv_signal_t signals[3];
@@ -188,10 +183,9 @@ struct kap_history_listener kap_daemon_history_listener(struct kap_daemon *d);
 /* For kap_crashes_connect(). */
 void kap_daemon_quarantine_changed(void *ctx);
 void kap_daemon_stats(void *ctx, struct kap_stat_writer *w);
-/* daemon_setup.c; the last two are for kap_cluster_io.began_work and kap_api.waits. */
+/* daemon_setup.c; the second is for kap_cluster_io.began_work. */
 void kap_daemon_set_up(struct kap_daemon *d);
 void kap_daemon_began_work(void *ctx);
-bool kap_daemon_waits(void *ctx, bool for_data, struct kap_buf *why);
 void kap_daemon_watch_signals(struct kap_daemon *d);
 /* On the loop: begins the stop. The loop ends when tasks and outbox are stored, and the other members are told. */
 void kap_daemon_stop_begin(struct kap_daemon *d);

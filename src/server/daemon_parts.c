@@ -49,7 +49,10 @@ static void stop_influxdb(struct kap_daemon *d)
 static void stop_part(struct kap_daemon *d, enum kap_part part)
 {
     switch (part) {
-    case KAP_PART_INPUTS: kap_inputs_free(atomic_exchange(&d->inputs, NULL)); break;
+    case KAP_PART_INPUTS:
+        d->api.subscriptions = NULL;
+        kap_inputs_free(atomic_exchange(&d->inputs, NULL));
+        break;
     case KAP_PART_HEARTBEAT: kap_heartbeat_free(d->heartbeat); break;
     case KAP_PART_TASK_ALERTS: kap_task_alerts_free(d->task_alerts); break;
     case KAP_PART_STATS: kap_stats_service_free(d->stats); break;

@@ -5,6 +5,7 @@
 #include "api/http/first_admin.h"
 #include "base/actor.h"
 #include "base/mem.h"
+#include "cluster/membership/cluster_api.h"
 #include "tasks/load.h"
 
 /* Returns the number of files that failed. */
@@ -39,7 +40,7 @@ static int64_t run(void *ctx)
         .dir = load->dir.p,
         .memory = memory,
         /* Members restart and are replaced as a matter of course, which must not undo what an operator has done. */
-        .keeps_disabled = is_start && d->api_cluster.initialized(d->api_cluster.ctx),
+        .keeps_disabled = is_start && kap_cluster_is_initialized(d->cluster),
     };
     kap_tasks_catch_up(d->tasks);
     if (is_start)
@@ -62,18 +63,4 @@ void kap_daemon_began_work(void *ctx)
         return;
     d->has_loaded = false;
     kap_timer_within(&d->loader, 0);
-}
-
-bool kap_daemon_waits(void *ctx, bool for_data, struct kap_buf *why)
-{
-    const struct kap_daemon *d = ctx;
-    const enum kap_cluster_standing standing = kap_cluster_standing(d->cluster, NULL);
-    if (standing == KAP_CLUSTER_WORKS && !d->is_setting_up)
-        return kap_order_waits(d->order, for_data, why);
-    const bool is_passing = standing == KAP_CLUSTER_WORKS || standing == KAP_CLUSTER_JOINS;
-    if (for_data && is_passing && kap_engine_count(d->engine) > 0)
-        return kap_order_waits(d->order, true, why); /* tasks that run here already get their data meanwhile */
-    if (kap_cluster_standing(d->cluster, why) == KAP_CLUSTER_WORKS)
-        kap_buf_adds(why, "this server applies its configuration");
-    return true;
 }

@@ -25,22 +25,6 @@ struct kap_input_log *kap_daemon_input_log(const struct kap_config *config, cons
     return log;
 }
 
-static const char *flush(void *log)
-{
-    kap_input_log_flush(log);
-    return kap_input_log_folder(log);
-}
-
-static bool warning(void *log, struct kap_buf *ret)
-{
-    return kap_input_log_warning(log, ret);
-}
-
-struct kap_api_input_log kap_daemon_input_log_api(struct kap_input_log *log)
-{
-    return log ? (struct kap_api_input_log){ log, flush, warning } : (struct kap_api_input_log){ 0 };
-}
-
 static void note_tick(void *log, int64_t tick_ns, struct kap_str unanswered)
 {
     kap_input_log_note_tick(log, tick_ns, unanswered);
@@ -69,7 +53,7 @@ void kap_daemon_input_log_stats(struct kap_input_log *log, struct kap_stat_write
 
 static void show_schema(void *ctx, struct kap_request *rq)
 {
-    const struct kap_api_input_log *log = &((const struct kap_api *)ctx)->input_log;
+    struct kap_input_log *log = ((const struct kap_api *)ctx)->input_log;
     const struct kap_str measurement = kap_request_query(rq, "measurement");
     const struct kap_log_schema_query q = { .db = kap_request_query(rq, "db"),
                                             .rp = kap_request_query(rq, "rp"),
@@ -77,8 +61,10 @@ static void show_schema(void *ctx, struct kap_request *rq)
                                             .most_series = SCHEMA_SERIES,
                                             .most_values = measurement.n ? SCHEMA_VALUES_OF_ONE : SCHEMA_VALUES };
     struct kap_json j;
+    if (log)
+        kap_input_log_flush(log);
     kap_reply_json(rq, &j);
-    kap_log_schema_write(log->flush ? log->flush(log->ctx) : NULL, &q, &j);
+    kap_log_schema_write(log ? kap_input_log_folder(log) : NULL, &q, &j);
     kap_reply_body(rq, 200, NULL);
 }
 

@@ -10,7 +10,6 @@
 /* NULL: the configuration asks for none, or it cannot be opened, which is logged. */
 struct kap_input_log *kap_daemon_input_log(const struct kap_config *config, const char *data_dir,
                                            struct kap_engine *engine);
-struct kap_api_input_log kap_daemon_input_log_api(struct kap_input_log *log);
 void kap_daemon_input_log_stats(struct kap_input_log *log, struct kap_stat_writer *w);
 /* Lets batch tasks continue with the queries that the previous process has not made. */
 void kap_daemon_input_log_ticks(struct kap_input_log *log, struct kap_batches_options *ret);

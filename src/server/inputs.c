@@ -2,6 +2,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "cluster/input/writes.h"
+#include "cluster/membership/cluster_api.h"
 #include "server/services.h"
 #include "inputs/listeners/collectd.h"
 #include "inputs/listeners/graphite.h"
@@ -48,8 +50,8 @@ static void client_change(void *ctx, struct kap_influxdb *db, const struct kap_c
 
 static void ids(void *ctx, kap_uuid cluster_id, kap_uuid server_id)
 {
-    const struct kap_cluster_service *c = ((const struct kap_inputs *)ctx)->opt.cluster;
-    c->ids(c->ctx, cluster_id, server_id);
+    struct kap_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
+    kap_cluster_get_ids(c, cluster_id, server_id);
 }
 
 struct telling {
@@ -68,14 +70,14 @@ static void report_member(void *ctx, const struct kap_listed_member *m)
 
 static void members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m), void *fn_ctx)
 {
-    const struct kap_cluster_service *c = ((const struct kap_inputs *)ctx)->opt.cluster;
-    c->members(c->ctx, report_member, &(struct telling){ fn, fn_ctx });
+    struct kap_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
+    kap_cluster_each_member(c, report_member, &(struct telling){ fn, fn_ctx });
 }
 
 static bool removed(void *ctx, struct kap_str id)
 {
-    const struct kap_cluster_service *c = ((const struct kap_inputs *)ctx)->opt.cluster;
-    return c->was_removed(c->ctx, id);
+    struct kap_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
+    return kap_cluster_has_removed(c, id);
 }
 
 /* --- tokens --- */
@@ -225,9 +227,19 @@ static bool is_first(void *ctx, struct kap_str url)
     return kap_once_service_is_first(((const struct kap_inputs *)ctx)->opt.once, url);
 }
 
+static bool has_members(void *order)
+{
+    return kap_order_has_members(order);
+}
+
+static enum kap_status send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err)
+{
+    return kap_order_send_lines(order, w, may_wait, err);
+}
+
 static enum kap_status open_inputs(struct kap_inputs *in, struct kap_error *err)
 {
-    in->intake = (struct kap_point_intake){ in->opt.engine, in->opt.forwarding };
+    in->intake = (struct kap_point_intake){ in->opt.engine, in->opt.order, has_members, send_lines };
     KAP_TRY(kap_udp_new(&in->intake, &in->udp, err));
     KAP_TRY(open_udp(in, err));
     KAP_TRY(open_graphites(in, err));
@@ -302,14 +314,9 @@ void kap_inputs_poke(struct kap_inputs *in)
 
 /* --- what the API shows --- */
 
-size_t kap_inputs_subscriptions(struct kap_inputs *in)
+struct kap_subscriptions *kap_inputs_subscriptions(struct kap_inputs *in)
 {
-    return kap_subscriptions_count(in->subscriptions);
-}
-
-enum kap_status kap_inputs_link(struct kap_inputs *in, struct kap_error *err)
-{
-    return kap_subscriptions_sync(in->subscriptions, err);
+    return in->subscriptions;
 }
 
 static void show_udp(void *ctx, const struct kap_udp_stats *s)

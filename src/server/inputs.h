@@ -15,9 +15,9 @@ struct kap_inputs_options {
     const struct kap_config *config; /* of the start: what listens */
     struct kap_overrides *overrides;
     struct kap_engine *engine;
-    const struct kap_forwarding_service *forwarding;
+    struct kap_order *order;
     struct kap_once_service *once;
-    const struct kap_cluster_service *cluster;
+    struct kap_cluster *cluster;
     struct kap_users *users; /* NULL: no tokens are needed */
     struct kap_str hostname, default_rp;
     int http_port;
@@ -32,8 +32,7 @@ void kap_inputs_stop(struct kap_inputs *in);
 void kap_inputs_free(struct kap_inputs *in); /* NULL is fine */
 /* Configuration or members changed. Any thread; does not wait. */
 void kap_inputs_poke(struct kap_inputs *in);
-size_t kap_inputs_subscriptions(struct kap_inputs *in);
-enum kap_status kap_inputs_link(struct kap_inputs *in, struct kap_error *err); /* checks all InfluxDBs now */
+struct kap_subscriptions *kap_inputs_subscriptions(struct kap_inputs *in);
 void kap_inputs_stats(struct kap_inputs *in, struct kap_stat_writer *w);
 
 #endif

@@ -1,7 +1,6 @@
 sources += files(
     'backtest.c',
     'backup.c',
-    'certificates.c',
     'daemon.c',
     'daemon_links.c',
     'daemon_parts.c',
@@ -9,11 +8,9 @@ sources += files(
     'daemon_signals.c',
     'daemon_stats.c',
     'daemon_stop.c',
-    'disk.c',
     'input_log.c',
     'inputs.c',
     'notify.c',
-    'proxy.c',
     'registry.c',
     'routes.c',
     'services.c',
@@ -22,6 +19,5 @@ sources += files(
 )
 subdir('audit')
 subdir('crash')
-subdir('history')
 subdir('import')
 subdir('monitor')

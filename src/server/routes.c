@@ -1,13 +1,19 @@
 #include "server/routes.h"
 
 #include "api/v1/resource.h"
+#include "cluster/membership/cluster_api.h"
 #include "server/audit/audit.h"
+#include "server/backup.h"
 #include "server/crash/crashes.h"
 #include "server/input_log.h"
 #include "base/mem.h"
-#include "server/history/routes.h"
 #include "api/compat/routes.h"
 #include "api/console/routes.h"
+
+static bool get_clock_warning(void *cluster, char *ret, size_t size)
+{
+    return kap_cluster_get_clock_warning(cluster, ret, size);
+}
 
 void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
 {
@@ -55,6 +61,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_config,
                                             kap_routes_service_tests,
                                             kap_routes_storage,
+                                            kap_routes_backup,
                                             kap_routes_subscriptions,
                                             kap_routes_databases,
                                             kap_routes_users,
@@ -67,6 +74,5 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
         kap_httpd_add(h, all[i], (void *)(uintptr_t)api);
     kap_httpd_add(h, kap_routes_crashes, api->crashes);
     kap_httpd_add(h, kap_routes_influxdb, (void *)(uintptr_t)api);
-    if (api->cluster && api->cluster->clock_warning)
-        kap_httpd_remark(h, api->cluster->clock_warning, api->cluster->ctx);
+    kap_httpd_remark(h, get_clock_warning, api->cluster);
 }

@@ -1,5 +1,6 @@
 #include "server/services.h"
 
+#include "cluster/input/writes.h"
 #include "cluster/membership/http_client.h"
 #include "cluster/once/standby.h"
 #include "alerts/notify/httppost.h"
@@ -102,7 +103,7 @@ static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
 static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
-    if (!s->input->has_members(s->input->ctx))
+    if (!kap_order_has_members(s->order))
         return kap_engine_loop(s->engine, p, err);
     KAP_AUTO_BUF struct kap_buf line = { 0 };
     kap_line_write(&line, p, 1);
@@ -111,7 +112,7 @@ static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap
                                  .body = kap_buf_str(&line),
                                  .is_own = true,
                                  .is_looped = true };
-    return s->input->send_lines(s->input->ctx, &w, false, err);
+    return kap_order_send_lines(s->order, &w, false, err);
 }
 
 /* Before a node waits for an answer from outside. Afterwards: kap_engine_pause(false). */
@@ -173,7 +174,7 @@ static void http_once(void *ctx, const struct kap_request_origin *origin, const 
     bool is_known;
     ask_outside(s);
     do {
-        is_known = s->once.run(s->once.ctx, &work, &result) == KAP_ONCE_KNOWN;
+        is_known = kap_once_run_work(s->once, &work, &result) == KAP_ONCE_KNOWN;
         kap_buf_done(&result.data);
     } while (is_known && (result.code & ~STATUS_MASK) != r.digest && !origin->may_differ && !r.was_sent);
     if (is_known)

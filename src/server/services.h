@@ -4,8 +4,7 @@
 #define KAP_SERVER_SERVICES_H
 
 #include "cluster/alerts/alerts.h"
-#include "base/forwarding_service.h"
-#include "base/once.h"
+#include "cluster/once/once.h"
 #include "cluster/membership/cluster.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/outputs.h"
@@ -16,11 +15,11 @@ struct kap_daemon_services {
     struct kap_alerts *alerts;
     struct kap_outputs *outputs;
     struct kap_influxdb *influxdb;
-    struct kap_engine *engine;                  /* set once it exists */
-    const struct kap_forwarding_service *input; /* of the cluster; likewise */
+    struct kap_engine *engine; /* set once it exists */
+    struct kap_order *order;   /* of the cluster; likewise */
     struct kap_overrides *overrides;
     struct kap_cluster *cluster;
-    struct kap_once once;                /* what the replicas of a task do once */
+    struct kap_once_service *once;       /* what the replicas of a task do once */
     struct kap_standby_service *standby; /* NULL: this member writes to InfluxDB whatever its tasks make */
 };
 

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timer.h"
+#include "cluster/input/writes.h"
 #include "stream/engine/recovery.h"
 #include "tasks/task.h"
 
@@ -21,7 +22,7 @@ static enum kap_status write_in_cluster(const struct kap_api *api, const struct 
     struct kap_input *in = NULL;
     size_t n;
     if (kap_tasks_use_database(api->tasks, w->db))
-        return api->forwarding->send_lines(api->forwarding->ctx, w, false, err);
+        return kap_order_send_lines(api->order, w, false, err);
     const enum kap_status st = kap_engine_parse(api->engine, w, &in, &n, err);
     kap_input_free(in);
     return st;
@@ -31,15 +32,14 @@ static void write_all(const struct kap_stats_service *s, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct kap_error err;
-    const struct kap_forwarding_service *cluster = s->api->forwarding;
     kap_api_stats_lines(s->api, s->httpd, now_ns, &lines);
     const struct kap_write w = { .db = s->config->database,
                                  .rp = s->config->retention_policy,
                                  .precision = KAP_STR("n"),
                                  .body = kap_buf_str(&lines),
                                  .is_own = true };
-    const enum kap_status st = cluster->has_members(cluster->ctx) ? write_in_cluster(s->api, &w, &err)
-                                                                  : kap_engine_write(s->api->engine, &w, NULL, &err);
+    const enum kap_status st = kap_order_has_members(s->api->order) ? write_in_cluster(s->api, &w, &err)
+                                                                    : kap_engine_write(s->api->engine, &w, NULL, &err);
     if (st != KAP_OK)
         kap_log(KAP_LOG_ERROR, "stats", "cannot write statistics", kap_kv_s("err", err.msg));
 }

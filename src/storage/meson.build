@@ -6,6 +6,7 @@ sources += files(
     'damage.c',
     'db.c',
     'db_repair.c',
+    'disk.c',
     'identity.c',
     'journal.c',
     'journal_file.c',

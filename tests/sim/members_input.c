@@ -334,7 +334,7 @@ static void propose(struct node *n, struct request *r, const int *points, size_t
                                         .is_data = r,
                                         .is_brought = !r,
                                         .is_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
-                                        /* As in order_send(), a subscription is never refused. */
+                                        /* As in kap_order_send_input(), a subscription is never refused. */
                                         .patience_ns = r && r->writer ? PATIENCE_NS : 0 };
     w->request = r;
     w->next = n->input->run.writes;

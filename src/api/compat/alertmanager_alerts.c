@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/data/point.h"
 #include "api/compat/routes.h"
+#include "cluster/alerts/alerts_api.h"
 
 #include <jansson.h>
 
@@ -214,7 +215,7 @@ static enum kap_status take_one(const struct kap_api *api, json_t *json, int64_t
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     if (st == KAP_OK) {
         kap_command_post(alert.event, alert.starts_ns, alert.ends_ns, &command);
-        api->commands.send(api->commands.ctx, kap_buf_str(&command));
+        kap_alerts_send_command(api->alerts, kap_buf_str(&command));
     }
     kap_event_unref(alert.event);
     return st;
@@ -252,7 +253,7 @@ static void take(const struct kap_api *api, struct kap_request *rq, json_t *aler
 {
     KAP_AUTO_BUF struct kap_buf problems = { 0 };
     take_all(api, alerts, &problems);
-    if (!api->commands.await(api->commands.ctx))
+    if (!kap_alerts_await_commands(api->alerts))
         kap_alertmanager_refuse_form(rq, 503, 503, "the leader of the cluster has not confirmed the alerts yet");
     else if (problems.n)
         kap_alertmanager_refuse(rq, 400, problems.p); /* the others were taken */
@@ -266,7 +267,7 @@ static void post_alerts(void *ctx, struct kap_request *rq)
     json_t *alerts = json_loadb(body.p, body.n, 0, NULL);
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
     const struct kap_api *api = ctx;
-    if (api->waits && api->waits(api->waits_ctx, true, &problem)) {
+    if (kap_api_is_waiting(api, true, &problem)) {
         kap_alertmanager_refuse_form(rq, 503, 503, problem.p);
     } else if (json_is_array(alerts)) {
         if (has_form(rq, alerts))

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "api/compat/routes.h"
+#include "cluster/membership/cluster_api.h"
 
 static void write_receiver(void *ctx, const struct kap_topic_stats *s)
 {
@@ -83,8 +84,7 @@ static void write_cluster(const struct kap_api *api, struct kap_json *j)
     kap_json_member_str(j, "status", KAP_STR("ready"));
     kap_json_key(j, "peers");
     kap_json_array(j);
-    if (api->cluster)
-        api->cluster->members(api->cluster->ctx, write_peer, j);
+    kap_cluster_each_member(api->cluster, write_peer, j);
     kap_json_array_end(j);
     kap_json_object_end(j);
 }

@@ -5,6 +5,7 @@
 #include "api/console/alert_incident.h"
 #include "api/v1/resource.h"
 
+#include "cluster/alerts/alerts_api.h"
 #include "oncall/oncall.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -117,7 +118,7 @@ static bool end(const struct targets *t, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, t->by, &command);
-    t->api->commands.send(t->api->commands.ctx, kap_buf_str(&command));
+    kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
     return true;
 }
 
@@ -135,7 +136,7 @@ static bool escalate(const struct targets *t, const struct kap_listed_alert *a)
         kap_topics_each_next_step(t->api->topics, &a->escalations[i], count_step, &n);
         kap_command_escalate(a->id, &a->escalations[i], &command);
         if (n)
-            t->api->commands.send(t->api->commands.ctx, kap_buf_str(&command));
+            kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
         has_steps |= n > 0;
     }
     return has_steps;
@@ -493,7 +494,7 @@ static void command(struct targets t)
     t.alerts = json_array();
     t.by = kap_request_user(t.rq).n ? kap_request_user(t.rq) : kap_str_trim(kap_json_get_str(body, "by"));
     if (body && find_targets(&t, body, true)) {
-        const bool is_done = t.api->commands.await(t.api->commands.ctx);
+        const bool is_done = kap_alerts_await_commands(t.api->alerts);
         struct kap_json j;
         kap_reply_json(t.rq, &j);
         kap_json_object(&j);

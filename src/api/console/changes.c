@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/timer.h"
 #include "api/console/routes.h"
+#include "cluster/membership/cluster_api.h"
 
 #include <stdatomic.h>
 
@@ -158,8 +159,7 @@ static void write_hello(const struct kap_api *api, struct kap_buf *out)
 {
     kap_uuid cluster = "", server = "";
     struct kap_json j;
-    if (api->cluster)
-        api->cluster->ids(api->cluster->ctx, cluster, server);
+    kap_cluster_get_ids(api->cluster, cluster, server);
     kap_buf_adds(out, "retry: 2000\nevent: hello\ndata: ");
     kap_json_init(&j, out, false);
     kap_json_object(&j);

@@ -6,6 +6,7 @@
 #include "api/console/console_list.h"
 #include "api/console/console_page.h"
 #include "base/mem.h"
+#include "cluster/membership/cluster_api.h"
 #include "config/definitions/users.h"
 #include "tasks/task.h"
 
@@ -74,8 +75,8 @@ static void reply_policy(const struct kap_api *api, struct kap_request *rq, bool
     kap_buf_adds(&policy, kap_console_page.policy);
     if (kap_console_page.nscripts)
         kap_buf_adds(&policy, "; connect-src 'self'");
-    if (kap_console_page.nscripts && reads && api->cluster)
-        api->cluster->members(api->cluster->ctx, add_source, &policy);
+    if (kap_console_page.nscripts && reads)
+        kap_cluster_each_member(api->cluster, add_source, &policy);
     kap_reply_header(rq, "Content-Security-Policy", policy.p);
 }
 

@@ -12,6 +12,8 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
+#include "cluster/alerts/alerts_api.h"
+#include "cluster/membership/cluster_api.h"
 #include "history/history.h"
 
 #include <stdlib.h>
@@ -42,7 +44,7 @@ static void list_under_way(const struct kap_api *api, struct kap_request *rq)
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
     kap_json_key(&j, "deliveries");
-    (void)api->dead_letters->under_way(api->dead_letters->ctx, &all, SHOWN_MAX, &j);
+    (void)kap_alerts_write_pending(api->alerts, &all, SHOWN_MAX, &j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
     kap_proxy_append_lists(api, rq);
@@ -123,7 +125,7 @@ static json_t *dead_letters(const struct kap_api *api)
     struct kap_json_tree tree;
     struct kap_json j;
     kap_json_tree_init(&j, &tree);
-    api->dead_letters->list(api->dead_letters->ctx, &j);
+    kap_alerts_write_dead_letters(api->alerts, &j);
     return kap_json_tree_done(&j);
 }
 
@@ -136,7 +138,7 @@ static void add_under_way(const struct kap_api *api, const struct kap_history_qu
     json_t *v;
     size_t i;
     kap_json_tree_init(&j, &tree);
-    const size_t n = api->dead_letters->under_way(api->dead_letters->ctx, q, l->most, &j);
+    const size_t n = kap_alerts_write_pending(api->alerts, q, l->most, &j);
     json_t *all = kap_json_tree_done(&j);
     json_array_foreach(all, i, v) json_object_set_new(v, "member", json_string(l->self));
     json_array_extend(all, json_object_get(answer, "deliveries"));
@@ -171,8 +173,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_gather_page(rq, KAP_HISTORY_PAGE, &g) ||
         !kap_query_word(rq, "done", "false", "true", &done) || !kap_query_word(rq, "body", "false", "true", &body))
         return;
-    if (api->cluster)
-        api->cluster->ids(api->cluster->ctx, cluster, l.self);
+    kap_cluster_get_ids(api->cluster, cluster, l.self);
     kap_gather_absent(api, rq, &q);
     struct kap_json_tree tree;
     l.most = g.offset + g.limit;
@@ -345,12 +346,10 @@ static void list_handlers(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct handlers h = { .all = json_object() };
-    if (api->dead_letters && api->dead_letters->count)
-        h.dead_letters = (json_int_t)api->dead_letters->count(api->dead_letters->ctx);
+    h.dead_letters = (json_int_t)kap_alerts_count_dead_letters(api->alerts);
     kap_topics_each_handler(api->topics, add_defined, &h);
     kap_history_each_handler(api->history, add_fare, &h);
-    if (api->outbox.stuck)
-        api->outbox.stuck(api->outbox.ctx, add_waiting, &h);
+    kap_alerts_each_stuck_handler(api->alerts, add_waiting, &h);
     KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(api, rq, KAP_STR(KAP_HTTP_BASE "/alerts/handlers"),
                                                                     KAP_STR(""));
     for (size_t i = 0; i < others.n; i++)

@@ -13,6 +13,9 @@
 #include "base/lock.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "cluster/alerts/alerts_api.h"
+#include "cluster/membership/cluster_api.h"
+#include "cluster/membership/peers.h"
 #include "history/history.h"
 #include "history/point_rate.h"
 #include "stream/engine/engine.h"
@@ -62,7 +65,7 @@ static void count_topic(void *ctx, const struct kap_topic_stats *t)
     struct counting *c = ctx;
     kap_uuid first[1];
     c->topics++;
-    c->delivering += c->api->cluster->topic_members(c->api->cluster->ctx, t->topic, first, 1) &&
+    c->delivering += kap_cluster_list_topic_members(c->api->cluster, t->topic, first, 1) &&
                      strcmp(first[0], c->self) == 0;
 }
 
@@ -103,10 +106,8 @@ static void write_figures(const struct kap_api *api, const char *self, struct ka
     kap_engine_stats(api->engine, &engine);
     kap_process_figures(&process);
     const struct rates rates = rates_now(api, engine.points, process.cpu_s);
-    if (api->cluster->topic_members)
-        kap_topics_each_stats(api->topics, count_topic, &c);
-    if (api->outbox.stuck)
-        api->outbox.stuck(api->outbox.ctx, count_waiting, &c);
+    kap_topics_each_stats(api->topics, count_topic, &c);
+    kap_alerts_each_stuck_handler(api->alerts, count_waiting, &c);
     kap_duration_format_go(&uptime, (int64_t)kap_api_uptime_s(api) * KAP_S);
     kap_json_key(j, "figures");
     kap_json_object(j);
@@ -157,7 +158,7 @@ static void add_view(const struct kap_api *api, json_t *own)
     kap_uuid ids[KAP_MEMBERS_MAX];
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const struct kap_alert_query all = { .filter = KAP_STR("") };
-    const size_t n = api->peers ? api->peers->others(api->peers->ctx, ids, KAP_MEMBERS_MAX) : 0;
+    const size_t n = kap_peers_list_reachable(api->peers, ids, KAP_MEMBERS_MAX);
     struct alert_selection s;
     json_t *reaches = json_array(), *open = json_object();
     for (size_t i = 0; i < n; i++)
@@ -285,7 +286,7 @@ static void add_behind(const struct kap_api *api, json_t *members)
     size_t i, k;
     kap_json_tree_init(&j, &tree);
     kap_json_object(&j);
-    api->cluster->status(api->cluster->ctx, &j);
+    kap_cluster_write_status(api->cluster, &j);
     kap_json_object_end(&j);
     json_t *status = kap_json_tree_done(&j);
     json_array_foreach(members, i, m) json_array_foreach(json_object_get(status, "members"), k, known)
@@ -303,11 +304,11 @@ static void show_figures(void *ctx, struct kap_request *rq)
     kap_uuid cluster = "", self = "";
     json_t *answer = json_object(), *members = json_array(), *m;
     size_t i;
-    api->cluster->ids(api->cluster->ctx, cluster, self);
+    kap_cluster_get_ids(api->cluster, cluster, self);
     if (kap_request_is_inner(rq))
         json_array_append_new(members, own_figures(api, self));
     else
-        api->cluster->members(api->cluster->ctx, add_member, &(struct listing){ .members = members });
+        kap_cluster_each_member(api->cluster, add_member, &(struct listing){ .members = members });
     KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(api, rq, KAP_STR(KAP_HTTP_BASE "/cluster/figures"),
                                                                     KAP_STR(""));
     json_array_foreach(members, i, m)
@@ -366,7 +367,7 @@ static void show_log(void *ctx, struct kap_request *rq)
     if (!kap_gather_page(rq, KAP_HISTORY_PAGE, &g))
         return;
     struct notes l = { .name = api->hostname, .most = g.offset + g.limit };
-    api->cluster->ids(api->cluster->ctx, cluster, l.self);
+    kap_cluster_get_ids(api->cluster, cluster, l.self);
     kap_json_tree_init(&l.j, &tree);
     kap_json_object(&l.j);
     kap_json_key(&l.j, "entries");

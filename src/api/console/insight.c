@@ -2,11 +2,13 @@
  * /trace/TASK: single messages on their way through the nodes, a line of JSON each, for as long as the client listens or the
  * task runs; `every` follows one of so many, `limit` at most so many in a second. */
 #include "api/v1/proxy.h"
+#include "api/v1/proxy_rpc.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/lock.h"
 #include "base/mem.h"
+#include "cluster/membership/cluster_api.h"
 #include "stream/engine/explain.h"
 #include "stream/engine/trace.h"
 #include "tasks/task.h"
@@ -70,16 +72,16 @@ static void prefer_older_samples(const struct kap_api *api, struct kap_request *
     const int64_t now_ns = kap_clock_wall(api->clock);
     int64_t since_ns = known_since(kap_buf_str(out));
     kap_uuid members[MEMBERS], cluster, self;
-    if (since_ns < now_ns - SAMPLED_NS + APART_NS || !api->peers || !api->cluster || kap_request_is_inner(rq))
+    if (since_ns < now_ns - SAMPLED_NS + APART_NS || !api->proxy || kap_request_is_inner(rq))
         return;
-    api->cluster->ids(api->cluster->ctx, cluster, self);
-    const size_t n = api->cluster->task_members(api->cluster->ctx, task, members, MEMBERS);
+    kap_cluster_get_ids(api->cluster, cluster, self);
+    const size_t n = kap_cluster_list_task_members(api->cluster, task, members, MEMBERS);
     for (size_t i = 0, asked = 0; i < n && asked < ASKED; i++) {
         struct kap_api_answer a = { 0 };
         if (strcmp(members[i], self) == 0)
             continue;
         asked++;
-        if (api->peers->call(api->peers->ctx, members[i], rq, &a, NULL) == KAP_OK && a.status == 200 && !a.streams) {
+        if (kap_proxy_call_member(api->proxy, members[i], rq, &a, NULL) == KAP_OK && a.status == 200 && !a.streams) {
             const int64_t theirs_ns = known_since(kap_buf_str(&a.body));
             if (theirs_ns < since_ns && since_ns - theirs_ns > APART_NS) {
                 since_ns = theirs_ns;

@@ -4,6 +4,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "cluster/membership/cluster_api.h"
 #include "config/config.h"
 #include "config/definitions/sessions.h"
 #include "api/http/cookie.h"
@@ -34,8 +35,7 @@ static void write_rights(struct kap_json *j, const struct kap_user *u)
 static void write_server(const struct kap_api *api, struct kap_json *j)
 {
     kap_uuid cluster = "", server = "";
-    if (api->cluster)
-        api->cluster->ids(api->cluster->ctx, cluster, server);
+    kap_cluster_get_ids(api->cluster, cluster, server);
     kap_json_key(j, "server");
     kap_json_object(j);
     kap_json_member_str(j, "id", kap_str(server));

@@ -1,6 +1,7 @@
 /* /watching: which tasks watch the series with these tags, whether or not they have ever alerted. */
 #include "api/v1/ask.h"
 #include "api/console/alert_select.h"
+#include "api/v1/proxy_rpc.h"
 #include "api/v1/resource.h"
 
 #include "base/escape.h"
@@ -73,9 +74,9 @@ static void add_parameter(struct kap_buf *target, const char *name, struct kap_s
 
 static void ask_others(struct watching *w, struct kap_request *rq)
 {
-    const struct kap_api_peers *peers = w->api->peers;
     struct kap_str *elsewhere;
-    if (!peers || kap_request_is_inner(rq) || peers->elsewhere(peers->ctx, w->arena, &elsewhere) == 0)
+    if (!w->api->proxy || kap_request_is_inner(rq) ||
+        kap_proxy_list_remote_tasks(w->api->proxy, w->arena, &elsewhere) == 0)
         return;
     KAP_AUTO_BUF struct kap_buf target = { 0 };
     kap_buf_addf(&target, KAP_HTTP_BASE "/watching?limit=%d", KAP_PAGE_ROWS);

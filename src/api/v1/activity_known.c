@@ -7,6 +7,7 @@
 #include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "cluster/membership/peers.h"
 #include "history/history.h"
 
 #include <jansson.h>
@@ -152,7 +153,7 @@ static void add_others(const struct kap_api *api, struct activity_known *k)
     static json_t *known; /* answers by member */
     static int64_t at_ns;
     kap_uuid members[KAP_MEMBERS_MAX];
-    const size_t n = api->peers->others(api->peers->ctx, members, KAP_MEMBERS_MAX);
+    const size_t n = kap_peers_list_reachable(api->peers, members, KAP_MEMBERS_MAX);
     const int64_t now_ns = kap_clock_mono(api->clock);
     const char *member;
     json_t *answer, *list;
@@ -182,7 +183,7 @@ struct activity_known *activity_known_new(const struct kap_api *api, bool is_inn
     k->tasks = kap_map_new();
     k->today = kap_clock_wall(api->clock) / (24 * KAP_HOUR);
     kap_history_each_task(api->history, add_past, k);
-    if (api->peers && !is_inner)
+    if (!is_inner)
         add_others(api, k);
     return k;
 }

@@ -4,11 +4,8 @@
 #ifndef KAP_API_V1_API_H
 #define KAP_API_V1_API_H
 
-#include "alerts/notify/services.h"
 #include "api/http/httpd.h"
 #include "base/clock.h"
-#include "base/cluster_service.h"
-#include "base/forwarding_service.h"
 #include "base/members.h"
 #include "base/stats.h"
 #include "base/uuid.h"
@@ -29,57 +26,8 @@ struct kap_influxdb;        /* net/influxdb/influxdb.h */
 struct kap_topic_handlers;  /* config/definitions/handlers.h */
 struct kap_users;           /* config/definitions/users.h */
 struct kap_audit;           /* server/audit/audit.h */
-struct kap_records;         /* server/history/records.h */
+struct kap_records;         /* cluster/records/records.h */
 struct kap_stored_silences; /* config/definitions/silences.h */
-
-/* A certificate that this server uses. Borrowed for the call. */
-struct kap_api_certificate {
-    const char *key, *file; /* "rpc.tls-cert", and its value */
-    int64_t expires_s;      /* since 1970 */
-};
-
-/* The subscriptions at InfluxDB. */
-struct kap_api_subscriptions {
-    void *ctx;
-    size_t (*count)(void *ctx);
-    enum kap_status (*link)(void *ctx, struct kap_error *err); /* looks for new databases; waits */
-};
-
-/* What another member answered. */
-struct kap_api_answer {
-    int status;
-    char content_type[128];
-    struct kap_buf body; /* owned */
-    bool streams;        /* instead of a body: */
-    struct kap_stream stream;
-};
-
-struct kap_peer_call;      /* api/v1/peer_call.h */
-struct kap_member_answers; /* api/v1/ask.h */
-
-/* Other members, to have them answer for what they run or hold. The functions wait. */
-struct kap_api_peers {
-    void *ctx;
-    /* Another member on which an enabled task runs. */
-    bool (*runs)(void *ctx, struct kap_str task, kap_uuid ret_member);
-    /* The IDs of enabled tasks that do not run here and run elsewhere, in byte order. */
-    size_t (*elsewhere)(void *ctx, struct kap_arena *arena, struct kap_str **ret);
-    /* Those that can be asked; at most `max`. */
-    size_t (*others)(void *ctx, kap_uuid *ret, size_t max);
-    /* Has a member answer a request. */
-    enum kap_status (*call)(void *ctx, const char *member, struct kap_request *rq, struct kap_api_answer *ret,
-                            struct kap_error *err);
-    /* The same for another path and query; POST with a body, else GET. */
-    enum kap_status (*ask)(void *ctx, const char *member, struct kap_str target, struct kap_str body,
-                           struct kap_api_answer *ret, struct kap_error *err);
-    void (*ask_all)(void *ctx, const struct kap_peer_call *call, struct kap_member_answers *ret);
-};
-
-struct kap_api_input_log { /* zeroed: the server has none */
-    void *ctx;
-    const char *(*flush)(void *ctx);                 /* writes the points that wait, and returns its folder */
-    bool (*warning)(void *ctx, struct kap_buf *ret); /* appends why it leaves out points; false: it does not */
-};
 
 struct kap_api {
     struct kap_tasks *tasks;
@@ -98,35 +46,20 @@ struct kap_api {
     struct kap_audit *audit; /* NULL: there is none */
     struct kap_crashes *crashes;
     struct kap_records *records; /* NULL: there are none */
-    const struct kap_dead_letter_service *dead_letters;
-    struct kap_outbox_service outbox; /* stuck NULL: there is none */
-    /* Appends why nothing can be written to data_dir at present; false: it can. May be NULL. */
-    bool (*disk_problem)(void *ctx, struct kap_buf *ret);
-    void *disk_ctx;
-    struct kap_api_input_log input_log;
-    /* One sentence for each damaged file that was found. May be NULL. */
-    void (*damage)(void (*fn)(void *ctx, const char *text), void *ctx);
-    /* Appends why this server is not ready, as it is not part of its cluster, or with `for_data` why it refuses data.
-     * False: there is no such reason. Does not wait. May be NULL. */
-    bool (*waits)(void *ctx, bool for_data, struct kap_buf *why);
-    void *waits_ctx;
-    void (*certificates)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_certificate *c), void *fn_ctx);
-    void *certificates_ctx; /* the function may be NULL */
-    struct kap_command_service commands;
-    const struct kap_cluster_service *cluster;
-    const struct kap_api_subscriptions *subscriptions; /* NULL: none are made */
-    const struct kap_forwarding_service *forwarding;
-    const struct kap_api_peers *peers; /* NULL: there are none */
-    /* Further statistics, of what the API does not know (delivery, cluster, store); may be NULL. */
+    struct kap_alerts *alerts;
+    struct kap_disk *disk;
+    const char *data_dir;
+    struct kap_input_log *input_log;   /* NULL: there is none */
+    const _Atomic bool *is_setting_up; /* the server has waited for its cluster, and not applied its configuration */
+    const struct kap_certificates *certificates;
+    struct kap_cluster *cluster;
+    _Atomic(struct kap_subscriptions *) subscriptions; /* NULL while the inputs do not run */
+    struct kap_order *order;                           /* NULL: points go straight to the engine */
+    struct kap_peers *peers;
+    struct kap_proxy *proxy; /* NULL: no request is passed on */
+    /* Writes the statistics of the other parts of the server, such as its inputs and its heartbeat. May be NULL. */
     void (*more_stats)(void *ctx, struct kap_stat_writer *w);
     void *more_stats_ctx;
-    /* A copy of all definitions: an open file, the caller's, and its size. */
-    enum kap_status (*backup)(void *ctx, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err);
-    void *backup_ctx;
-    void (*reload_sideload)(void); /* have all sideload nodes read their sources again */
-    /* Looks once for the targets of scrapers, by the section and its ID. KAP_ENOTFOUND: there is no such section. */
-    enum kap_status (*try_discovery)(const struct kap_config *config, struct kap_str section, struct kap_str id,
-                                     struct kap_error *err);
     const struct kap_config *config;
     struct kap_overrides *overrides;
     const struct kap_handler_type *const *handler_types; /* ends with NULL */
@@ -135,6 +68,10 @@ struct kap_api {
     const struct kap_clock *clock;
     int64_t started_ns; /* wall clock */
 };
+
+/* Appends why this server is not ready, as it is not part of its cluster, or with `for_data` why it refuses data.
+ * False: there is no such reason. Does not block. */
+bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf *why);
 
 #define KAP_TASK_ALERTS_TOPIC "kapacitor" /* alerts about tasks that fail */
 

@@ -1,12 +1,13 @@
 #include "api/v1/ask.h"
 
 #include "api/v1/peer_call.h"
+#include "api/v1/proxy_rpc.h"
 
 static struct kap_member_answers ask(const struct kap_api *api, const struct kap_request *rq, struct kap_peer_call call)
 {
     struct kap_member_answers all = { 0 };
-    if (api->peers && !(rq && kap_request_is_inner(rq)))
-        api->peers->ask_all(api->peers->ctx, &call, &all);
+    if (api->proxy && !(rq && kap_request_is_inner(rq)))
+        kap_proxy_ask_members(api->proxy, &call, &all);
     for (size_t i = 0; i < all.n; i++)
         if (all.v[i].status == 200 && all.v[i].body.n)
             all.v[i].json = json_loadb(all.v[i].body.p, all.v[i].body.n, 0, NULL);

@@ -10,6 +10,7 @@
 #include "config/definitions/overrides.h"
 #include "config/definitions/silences.h"
 #include "history/history.h"
+#include "inputs/log/log.h"
 #include "lang/tick/tick.h"
 #include "tasks/task.h"
 
@@ -248,8 +249,10 @@ static void add_config(const struct making *m)
     kap_config_print(config, &text);
     json_object_set_new(m->to, "config", json_stringn(text.p, text.n));
     json_object_set_new(m->to, "folder", json_string(folder));
-    if (m->api->input_log.flush)
-        json_object_set_new(m->to, "log", json_string(m->api->input_log.flush(m->api->input_log.ctx)));
+    if (m->api->input_log) {
+        kap_input_log_flush(m->api->input_log);
+        json_object_set_new(m->to, "log", json_string(kap_input_log_folder(m->api->input_log)));
+    }
 }
 
 static void copy_texts(const struct making *m)

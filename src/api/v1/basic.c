@@ -5,9 +5,27 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "cluster/input/order.h"
+#include "cluster/membership/cluster_api.h"
+#include "storage/disk.h"
+#include "stream/nodes/sideload.h"
 #include "tasks/task.h"
 
 #include <jansson.h>
+
+bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf *why)
+{
+    const enum kap_cluster_standing standing = kap_cluster_standing(api->cluster, NULL);
+    if (standing == KAP_CLUSTER_WORKS && !*api->is_setting_up)
+        return api->order && kap_order_waits(api->order, for_data, why);
+    const bool is_passing = standing == KAP_CLUSTER_WORKS || standing == KAP_CLUSTER_JOINS;
+    /* Tasks that run here already get their data meanwhile. */
+    if (for_data && is_passing && kap_engine_count(api->engine) > 0)
+        return api->order && kap_order_waits(api->order, true, why);
+    if (kap_cluster_standing(api->cluster, why) == KAP_CLUSTER_WORKS)
+        kap_buf_adds(why, "this server applies its configuration");
+    return true;
+}
 
 static void ping(void *ctx, struct kap_request *rq)
 {
@@ -26,7 +44,7 @@ static void ping_as_influxdb(void *ctx, struct kap_request *rq)
 
 static void health(void *ctx, struct kap_request *rq)
 {
-    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
+    struct kap_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
     const char *hanging = kap_hanging_thread();
     KAP_AUTO_FREE char *why = hanging ? kap_asprintf("%s makes no progress", hanging) : NULL;
     struct kap_json j;
@@ -36,9 +54,8 @@ static void health(void *ctx, struct kap_request *rq)
     kap_json_member_cstr(&j, "message", why ? why : "the server answers");
     kap_json_member_cstr(&j, "status", why ? "fail" : "pass");
     kap_json_member_cstr(&j, "version", KAP_VERSION);
-    if (cluster && cluster->rpc_port) { /* members are added by the RPC port, and users often type this one instead */
-        kap_json_member_i64(&j, "rpc-port", cluster->rpc_port(cluster->ctx));
-    }
+    /* Members are added by the RPC port, and users often type this one instead. */
+    kap_json_member_i64(&j, "rpc-port", kap_cluster_get_rpc_port(cluster));
     kap_json_object_end(&j);
     kap_reply_body(rq, why ? 503 : 200, NULL);
 }
@@ -55,9 +72,9 @@ static void ready(void *ctx, struct kap_request *rq)
     size_t seeking = 0;
     struct kap_json j;
     KAP_AUTO_BUF struct kap_buf disk = { 0 };
-    const bool full = api->disk_problem && api->disk_problem(api->disk_ctx, &disk);
+    const bool full = kap_disk_problem(api->disk, &disk);
     KAP_AUTO_BUF struct kap_buf outside = { 0 };
-    const char *why = api->waits && api->waits(api->waits_ctx, false, &outside) ? outside.p : NULL;
+    const char *why = kap_api_is_waiting(api, false, &outside) ? outside.p : NULL;
     kap_tasks_each_enabled(api->tasks, count_seeking, &seeking);
     if (!why && seeking)
         why = "tasks wait for their state";
@@ -103,9 +120,7 @@ static void set_log_level(void *ctx, struct kap_request *rq)
 
 static void reload_sideload(void *ctx, struct kap_request *rq)
 {
-    const struct kap_api *api = ctx;
-    if (api->reload_sideload)
-        api->reload_sideload();
+    kap_sideload_reload();
     kap_reply(rq, 204);
 }
 

@@ -7,6 +7,8 @@
 #include "api/v1/recording.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "cluster/membership/cluster_api.h"
+#include "cluster/records/records.h"
 
 #include <jansson.h>
 
@@ -49,24 +51,23 @@ static void write_observer(void *ctx, const struct kap_listed_observer *o)
 
 static void show_cluster(void *ctx, struct kap_request *rq)
 {
-    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
+    struct kap_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
     kap_uuid cluster_id, member_id;
-    cluster->ids(cluster->ctx, cluster_id, member_id);
+    kap_cluster_get_ids(cluster, cluster_id, member_id);
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster");
-    kap_json_member_cstr(&j, "state", cluster->initialized(cluster->ctx) ? "initialized" : "uninitialized");
+    kap_json_member_cstr(&j, "state", kap_cluster_is_initialized(cluster) ? "initialized" : "uninitialized");
     kap_json_member_cstr(&j, "cluster-id", cluster_id);
     kap_json_member_cstr(&j, "local-member-id", member_id);
     kap_json_key(&j, "members");
     kap_json_array(&j);
-    cluster->members(cluster->ctx, write_member, &j);
+    kap_cluster_each_member(cluster, write_member, &j);
     kap_json_array_end(&j);
     kap_json_key(&j, "observers");
     kap_json_array(&j);
-    if (cluster->observers)
-        cluster->observers(cluster->ctx, write_observer, &j);
+    kap_cluster_each_observer(cluster, write_observer, &j);
     kap_json_array_end(&j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
@@ -90,28 +91,27 @@ static void reply_if_wanted(void *ctx, const struct kap_listed_member *m)
     kap_reply_body(w->rq, 200, NULL);
 }
 
-static void show_member(struct kap_request *rq, const struct kap_cluster_service *cluster, const char *id)
+static void show_member(struct kap_request *rq, struct kap_cluster *cluster, const char *id)
 {
     struct wanted_member w = { rq, kap_str(id), false };
-    cluster->members(cluster->ctx, reply_if_wanted, &w);
+    kap_cluster_each_member(cluster, reply_if_wanted, &w);
     if (!w.found)
         kap_reply(rq, 204); /* removed again meanwhile */
 }
 
-static void added(struct kap_request *rq, const struct kap_cluster_service *cluster, struct kap_str address,
-                  const json_t *body)
+static void added(struct kap_request *rq, struct kap_cluster *cluster, struct kap_str address, const json_t *body)
 {
     struct kap_error err;
     kap_uuid id;
-    const enum kap_status st = cluster->add(cluster->ctx, address, kap_body_str(body, "fingerprint"),
-                                            kap_body_str(body, "join-token"), id, &err);
+    const enum kap_status st = kap_cluster_add_member(cluster, address, kap_body_str(body, "fingerprint"),
+                                                      kap_body_str(body, "join-token"), id, &err);
     if (st == KAP_OK)
         show_member(rq, cluster, id);
     else
         kap_reply_failure(rq, st, &err);
 }
 
-static void add_named(struct kap_request *rq, const struct kap_cluster_service *cluster, const json_t *body)
+static void add_named(struct kap_request *rq, struct kap_cluster *cluster, const json_t *body)
 {
     const struct kap_str address = kap_body_str(body, "rpc-address");
     if (address.n == 0)
@@ -134,10 +134,10 @@ static void add_member(void *ctx, struct kap_request *rq)
 
 static void make_join_token(void *ctx, struct kap_request *rq)
 {
-    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
+    struct kap_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
     char token[KAP_JOIN_TOKEN_SIZE];
     struct kap_json j;
-    cluster->join_token(cluster->ctx, token);
+    kap_cluster_make_join_token(cluster, token);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_cstr(&j, "join-token", token);
@@ -158,15 +158,15 @@ static void begin_report(void *ctx, const struct kap_listed_member *m)
 }
 
 /* What the list had of the member is only there before it is removed. */
-static void remove_and_report(struct kap_request *rq, const struct kap_cluster_service *cluster, struct kap_str id)
+static void remove_and_report(struct kap_request *rq, struct kap_cluster *cluster, struct kap_str id)
 {
     struct report r = { .id = id };
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_json_init(&r.j, &text, false);
     kap_json_object(&r.j);
-    cluster->members(cluster->ctx, begin_report, &r);
-    if (cluster->remove(cluster->ctx, id, &err) != KAP_OK) {
+    kap_cluster_each_member(cluster, begin_report, &r);
+    if (kap_cluster_remove_member(cluster, id, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }
@@ -181,14 +181,14 @@ static void remove_and_report(struct kap_request *rq, const struct kap_cluster_s
 
 static void remove_member(void *ctx, struct kap_request *rq)
 {
-    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
+    struct kap_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
     const struct kap_str id = kap_request_tail(rq);
     struct kap_error err;
     if (id.n == 0)
         kap_reply_error(rq, 400, "must specify member id on path");
     else if (kap_str_is(kap_request_query(rq, "report"), "true"))
         remove_and_report(rq, cluster, id);
-    else if (cluster->remove(cluster->ctx, id, &err) == KAP_OK)
+    else if (kap_cluster_remove_member(cluster, id, &err) == KAP_OK)
         kap_reply(rq, 204);
     else
         kap_reply_failure(rq, err.status, &err);
@@ -201,5 +201,21 @@ const struct kap_route kap_routes_cluster[] = {
       "rpc-address fingerprint join-token", .audit = "rpc-address fingerprint" },
     { "POST", "/cluster/join-token", make_join_token, KAP_ROUTE_STRICT, 4096 },
     { "DELETE", "/cluster/members/", remove_member, KAP_ROUTE_WAITS, 0, "report" },
+    { 0 },
+};
+
+static void exchange_records(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    if (!kap_request_is_inner(rq) || !api->records) {
+        kap_reply_error(rq, 403, "only members of the cluster exchange records");
+        return;
+    }
+    const int status = kap_records_answer_message(api->records, kap_request_body(rq), kap_request_out(rq));
+    kap_reply_body(rq, status, "application/octet-stream");
+}
+
+const struct kap_route kap_routes_records[] = {
+    { "POST", "/cluster/records", exchange_records, 0, 1 << 20 },
     { 0 },
 };

@@ -12,6 +12,7 @@
 #include "api/v1/stats.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "cluster/membership/cluster_api.h"
 #include "tasks/task.h"
 
 #include <jansson.h>
@@ -35,18 +36,18 @@ static void add_address(void *ctx, const struct kap_listed_member *m)
 }
 
 struct listing {
-    const struct kap_cluster_service *cluster;
+    struct kap_cluster *cluster;
     struct kap_json *j;
     struct addresses addresses;
     const char *key; /* "topic", "task" */
     const char *list_key;
-    size_t (*members)(void *ctx, struct kap_str name, kap_uuid *ret, size_t max);
+    size_t (*members)(struct kap_cluster *c, struct kap_str name, kap_uuid *ret, size_t max);
 };
 
 static void write_members(struct listing *l, struct kap_str name)
 {
     kap_uuid ids[KAP_MEMBERS_MAX];
-    const size_t n = l->members(l->cluster->ctx, name, ids, KAP_MEMBERS_MAX);
+    const size_t n = l->members(l->cluster, name, ids, KAP_MEMBERS_MAX);
     kap_json_object(l->j);
     kap_json_member_str(l->j, l->key, name);
     kap_json_key(l->j, l->list_key);
@@ -71,7 +72,7 @@ static void begin(struct listing *l, struct kap_request *rq, const struct kap_ap
     l->cluster = api->cluster;
     l->j = j;
     l->addresses.arena = kap_request_arena(rq);
-    api->cluster->members(api->cluster->ctx, add_address, &l->addresses);
+    kap_cluster_each_member(api->cluster, add_address, &l->addresses);
     kap_reply_json(rq, j);
     kap_json_object(j);
     kap_json_key(j, list);
@@ -94,7 +95,7 @@ static void show_topics(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_json j;
-    struct listing l = { .key = "topic", .list_key = "owners", .members = api->cluster->topic_members };
+    struct listing l = { .key = "topic", .list_key = "owners", .members = kap_cluster_list_topic_members };
     const struct kap_str one = kap_request_query(rq, "topic");
     begin(&l, rq, api, &j, "topics");
     if (one.n)
@@ -113,7 +114,7 @@ static void show_tasks(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_json j;
-    struct listing l = { .key = "task", .list_key = "members", .members = api->cluster->task_members };
+    struct listing l = { .key = "task", .list_key = "members", .members = kap_cluster_list_task_members };
     KAP_AUTO_FREE char *one = kap_strndup(kap_request_query(rq, "task").p, kap_request_query(rq, "task").n);
     if (one[0] && !kap_task_exists(api->tasks, kap_str(one))) {
         kap_reply_error(rq, 404, "no task exists");
@@ -200,7 +201,7 @@ static void show_status(void *ctx, struct kap_request *rq)
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster/status");
     kap_json_member_cstr(&j, "health", json_array_size(texts) ? "degraded" : "ok");
-    api->cluster->status(api->cluster->ctx, &j);
+    kap_cluster_write_status(api->cluster, &j);
     kap_json_member_i64(&j, "events-pending", pending.events);
     write_json(&j, "handlers", json_object_get(problems, "handlers"));
     write_json(&j, "problems", texts);
@@ -215,7 +216,7 @@ static void show_status(void *ctx, struct kap_request *rq)
 
 static void show_key(void *ctx, struct kap_request *rq)
 {
-    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
+    struct kap_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
     struct kap_json j;
     if (!kap_request_is_local(rq)) {
         kap_reply_error(rq, 403, "the gossip key is shown to admins on the member's own machine only");
@@ -223,16 +224,16 @@ static void show_key(void *ctx, struct kap_request *rq)
     }
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    cluster->gossip_keys(cluster->ctx, &j);
+    kap_cluster_write_gossip_keys(cluster, &j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
 }
 
 static void rotate_key(void *ctx, struct kap_request *rq)
 {
-    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
+    struct kap_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
     struct kap_error err;
-    const enum kap_status st = cluster->rotate_gossip_key(cluster->ctx, &err);
+    const enum kap_status st = kap_cluster_rotate_gossip_key(cluster, &err);
     if (st == KAP_OK)
         kap_reply(rq, 204);
     else

@@ -5,6 +5,7 @@
  *   DELETE /cluster/databases/NAME    204 */
 #include "api/v1/resource.h"
 #include "base/json_member.h"
+#include "cluster/input/writes.h"
 
 #include <jansson.h>
 
@@ -19,14 +20,14 @@ static void write_database(void *ctx, struct kap_str database)
 
 static void list(void *ctx, struct kap_request *rq)
 {
-    const struct kap_forwarding_service *forwarding = ((const struct kap_api *)ctx)->forwarding;
+    struct kap_order *order = ((const struct kap_api *)ctx)->order;
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster/databases");
     kap_json_key(&j, "databases");
     kap_json_array(&j);
-    forwarding->list(forwarding->ctx, write_database, &j);
+    kap_order_each_database(order, write_database, &j);
     kap_json_array_end(&j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
@@ -35,7 +36,7 @@ static void list(void *ctx, struct kap_request *rq)
 static void set(const struct kap_api *api, struct kap_request *rq, struct kap_str name, bool on)
 {
     struct kap_error err;
-    const enum kap_status st = api->forwarding->set(api->forwarding->ctx, name, on, &err);
+    const enum kap_status st = kap_order_set_database(api->order, name, on, &err);
     if (st == KAP_OK)
         kap_reply(rq, 204);
     else

@@ -1,6 +1,7 @@
 /* /alerts/dead-letters: deliveries that were given up; to be looked at, replayed, deleted. Each member has its own, and any of them answers for all. */
 #include "api/v1/proxy.h"
 #include "api/v1/resource.h"
+#include "cluster/alerts/alerts_api.h"
 
 static void list_letters(void *ctx, struct kap_request *rq)
 {
@@ -10,7 +11,7 @@ static void list_letters(void *ctx, struct kap_request *rq)
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/dead-letters");
     kap_json_key(&j, "dead-letters");
-    api->dead_letters->list(api->dead_letters->ctx, &j);
+    kap_alerts_write_dead_letters(api->alerts, &j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
     kap_proxy_append_lists(api, rq);
@@ -48,7 +49,7 @@ static void replay_letter(void *ctx, struct kap_request *rq)
     struct kap_error err;
     uint64_t id;
     if (read_id(rq, "/replay", &id))
-        answer(api, rq, api->dead_letters->replay(api->dead_letters->ctx, id, &err), &err);
+        answer(api, rq, kap_alerts_replay_dead_letter(api->alerts, id, &err), &err);
 }
 
 static void delete_letter(void *ctx, struct kap_request *rq)
@@ -57,7 +58,7 @@ static void delete_letter(void *ctx, struct kap_request *rq)
     struct kap_error err;
     uint64_t id;
     if (read_id(rq, "", &id))
-        answer(api, rq, api->dead_letters->drop(api->dead_letters->ctx, id, &err), &err);
+        answer(api, rq, kap_alerts_drop_dead_letter(api->alerts, id, &err), &err);
 }
 
 const struct kap_route kap_routes_dead_letters[] = {

@@ -5,6 +5,8 @@
 #include "base/escape.h"
 #include "base/gotime.h"
 #include "base/mem.h"
+#include "cluster/membership/cluster_api.h"
+#include "cluster/membership/peers.h"
 
 /* Another member asks for the first offset + limit entries. */
 bool kap_gather_page(struct kap_request *rq, struct kap_page_limits limits, struct kap_gather *g)
@@ -16,11 +18,11 @@ bool kap_gather_page(struct kap_request *rq, struct kap_page_limits limits, stru
 
 void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct kap_history_query *q)
 {
-    q->with_absent = api->peers && !kap_request_is_inner(rq);
+    q->with_absent = !kap_request_is_inner(rq);
     if (!q->with_absent)
         return;
     q->present = kap_arena_alloc(kap_request_arena(rq), KAP_MEMBERS_MAX * sizeof *q->present);
-    q->npresent = api->peers->others(api->peers->ctx, q->present, KAP_MEMBERS_MAX);
+    q->npresent = kap_peers_list_reachable(api->peers, q->present, KAP_MEMBERS_MAX);
 }
 
 /* The request's path and parameters, for the first offset + limit entries. */
@@ -149,10 +151,10 @@ void kap_gather(const struct kap_api *api, struct kap_request *rq, const struct 
     KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(api, rq, kap_buf_str(&target), KAP_STR(""));
     for (size_t i = 0; i < others.n; i++)
         add_answer(g, &others.v[i], answer, &total);
-    if (api->peers && api->cluster && !kap_request_is_inner(rq)) {
+    if (!kap_request_is_inner(rq)) {
         struct absent absent = { .answer = answer, .asked = &others };
-        api->cluster->ids(api->cluster->ctx, cluster, absent.self);
-        api->cluster->members(api->cluster->ctx, note_absent, &absent);
+        kap_cluster_get_ids(api->cluster, cluster, absent.self);
+        kap_cluster_each_member(api->cluster, note_absent, &absent);
     }
     size_t found;
     json_object_set_new(answer, g->list, page_of(g, all, &found));

@@ -21,6 +21,7 @@ sources += files(
     'problems.c',
     'process.c',
     'proxy.c',
+    'proxy_rpc.c',
     'recording.c',
     'recordings.c',
     'replays.c',

@@ -8,6 +8,12 @@
 #include "base/quarantine.h"
 #include "base/shadow.h"
 #include "base/thread.h"
+#include "cluster/alerts/alerts_api.h"
+#include "cluster/membership/cluster_api.h"
+#include "config/certificates.h"
+#include "inputs/log/log.h"
+#include "storage/damage.h"
+#include "storage/disk.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/explain.h"
 #include "net/influxdb/queues.h"
@@ -216,8 +222,7 @@ static void add_stuck(void *ctx, const struct kap_stuck_handler *s)
 static json_t *own_handlers(const struct kap_api *api)
 {
     struct stuck all = { api, json_array() };
-    if (api->outbox.stuck)
-        api->outbox.stuck(api->outbox.ctx, add_stuck, &all);
+    kap_alerts_each_stuck_handler(api->alerts, add_stuck, &all);
     return all.list;
 }
 
@@ -279,7 +284,7 @@ struct certificates {
     json_t *list, *warnings;
 };
 
-static void check_certificate(void *ctx, const struct kap_api_certificate *c)
+static void check_certificate(void *ctx, const struct kap_certificate_expiry *c)
 {
     const struct certificates *all = ctx;
     const int64_t left_s = c->expires_s - kap_clock_wall(all->l->api->clock) / KAP_S;
@@ -301,8 +306,7 @@ static void check_certificate(void *ctx, const struct kap_api_certificate *c)
 static struct certificates check_certificates(struct look *l)
 {
     struct certificates all = { l, json_array(), json_array() };
-    if (l->api->certificates)
-        l->api->certificates(l->api->certificates_ctx, check_certificate, &all);
+    kap_certificates_each(l->api->certificates, check_certificate, &all);
     return all;
 }
 
@@ -310,7 +314,7 @@ static struct certificates check_certificates(struct look *l)
 static void check_input_log(const struct kap_api *api, json_t *warnings)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    if (api->input_log.warning && api->input_log.warning(api->input_log.ctx, &text))
+    if (api->input_log && kap_input_log_warning(api->input_log, &text))
         json_array_append_new(warnings, kap_json_tree_str(kap_buf_str(&text)));
 }
 
@@ -323,14 +327,14 @@ static void look_once(struct look *l, bool others)
     json_array_clear(l->problems);
     l->may_pass = false;
     if (others)
-        api->cluster->problems(api->cluster->ctx, false, add_problem, l);
-    api->cluster->problems(api->cluster->ctx, true, add_problem, l);
+        kap_cluster_each_problem(api->cluster, false, add_problem, l);
+    kap_cluster_each_problem(api->cluster, true, add_problem, l);
     KAP_AUTO_BUF struct kap_buf disk = { 0 };
     if (kap_is_shadow())
         report(l, false,
                "this server runs in shadow mode: it sends no notifications and writes nothing outside its data "
                "folder");
-    if (api->disk_problem && api->disk_problem(api->disk_ctx, &disk))
+    if (kap_disk_problem(api->disk, &disk))
         report(l, false, "%s", disk.p);
     check_tasks(l);
 }
@@ -357,8 +361,7 @@ static void look_longer(struct look *l)
 {
     if (l->api->topics)
         kap_topics_each_unreached(l->api->topics, add_unreached, l);
-    if (l->api->damage)
-        l->api->damage(add_damage, l);
+    kap_damage_each(add_damage, l);
     kap_crash_notices_each(add_crash_notice, l);
     kap_tasks_each_failed(l->api->tasks, add_failed, l);
     if (l->api->influxdb)
@@ -489,8 +492,8 @@ json_t *kap_problems(const struct kap_api *api, struct kap_request *rq)
     const struct certificates certificates = check_certificates(&l);
     kap_uuid cluster_id, self;
     struct addresses addresses = { json_object() };
-    api->cluster->members(api->cluster->ctx, add_address, &addresses);
-    api->cluster->ids(api->cluster->ctx, cluster_id, self);
+    kap_cluster_each_member(api->cluster, add_address, &addresses);
+    kap_cluster_get_ids(api->cluster, cluster_id, self);
     json_t *answers = ask_others(api, rq, addresses.by_id), *handlers = own_handlers(api), *answer;
     name_member(handlers, addresses.by_id, self);
     size_t i;

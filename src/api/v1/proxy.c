@@ -1,12 +1,14 @@
 #include "api/v1/proxy.h"
 
 #include "api/v1/ask.h"
+#include "api/v1/proxy_rpc.h"
 #include "base/mem.h"
+#include "cluster/membership/peers.h"
 #include "stream/engine/engine.h"
 
 static bool passes_on(const struct kap_api *api, const struct kap_request *rq)
 {
-    return api->peers && !kap_request_is_inner(rq);
+    return api->proxy && !kap_request_is_inner(rq);
 }
 
 static void answer_with(struct kap_request *rq, struct kap_api_answer *a)
@@ -31,9 +33,9 @@ bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struc
     struct kap_api_answer a = { 0 };
     struct kap_error err;
     if (!passes_on(api, rq) || kap_engine_executing(api->engine, task) ||
-        !api->peers->runs(api->peers->ctx, task, member))
+        !kap_proxy_find_replica(api->proxy, task, member))
         return false;
-    if (api->peers->call(api->peers->ctx, member, rq, &a, &err) != KAP_OK)
+    if (kap_proxy_call_member(api->proxy, member, rq, &a, &err) != KAP_OK)
         return false; /* what is known here is the next best */
     answer_with(rq, &a);
     return true;
@@ -43,10 +45,10 @@ bool kap_proxy_to_any(const struct kap_api *api, struct kap_request *rq)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
     struct kap_error err;
-    const size_t n = passes_on(api, rq) ? api->peers->others(api->peers->ctx, members, KAP_MEMBERS_MAX) : 0;
+    const size_t n = passes_on(api, rq) ? kap_peers_list_reachable(api->peers, members, KAP_MEMBERS_MAX) : 0;
     for (size_t i = 0; i < n; i++) {
         struct kap_api_answer a = { 0 };
-        if (api->peers->call(api->peers->ctx, members[i], rq, &a, &err) != KAP_OK)
+        if (kap_proxy_call_member(api->proxy, members[i], rq, &a, &err) != KAP_OK)
             continue;
         if (a.status / 100 == 2) {
             answer_with(rq, &a);

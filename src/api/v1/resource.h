@@ -7,11 +7,11 @@
 #include "base/json.h"
 
 extern const struct kap_route kap_routes_basic[], kap_routes_write[], kap_routes_tasks[], kap_routes_templates[],
-    kap_routes_topics[], kap_routes_dead_letters[], kap_routes_cluster[], kap_routes_cluster_status[],
-    kap_routes_vars[], kap_routes_logs[], kap_routes_recordings[], kap_routes_replays[], kap_routes_config[],
-    kap_routes_service_tests[], kap_routes_storage[], kap_routes_subscriptions[], kap_routes_databases[],
-    kap_routes_users[], kap_routes_metrics[], kap_routes_pprof[], kap_routes_backtests[], kap_routes_scripts[],
-    kap_routes_data[];
+    kap_routes_topics[], kap_routes_dead_letters[], kap_routes_cluster[], kap_routes_records[],
+    kap_routes_cluster_status[], kap_routes_vars[], kap_routes_logs[], kap_routes_recordings[], kap_routes_replays[],
+    kap_routes_config[], kap_routes_service_tests[], kap_routes_storage[], kap_routes_subscriptions[],
+    kap_routes_databases[], kap_routes_users[], kap_routes_metrics[], kap_routes_pprof[], kap_routes_backtests[],
+    kap_routes_scripts[], kap_routes_data[];
 
 enum { KAP_PAGE_ROWS = 1000 }; /* Most lists have at most so many rows in one answer. */
 

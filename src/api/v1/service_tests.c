@@ -9,6 +9,8 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "config/config.h"
+#include "inputs/scaling/scaling.h"
+#include "inputs/scraping/discoveries.h"
 #include "net/influxdb/influxdb.h"
 #include "config/definitions/overrides.h"
 
@@ -289,9 +291,11 @@ static enum kap_status test_service(const struct kap_api *api, const char *name,
     if (type)
         return test_handler(api, type, options, err);
     const char *id = json_string_value(json_object_get(options, "id"));
-    return strcmp(name, "scraper") == 0
-               ? KAP_OK
-               : api->try_discovery(kap_overrides_config(api->overrides), kap_str(name), kap_str(id ? id : ""), err);
+    const struct kap_config *config = kap_overrides_config(api->overrides);
+    if (strcmp(name, kap_swarm_section.name) == 0)
+        return kap_swarm_try(config, kap_str(id ? id : ""), err);
+    return strcmp(name, "scraper") == 0 ? KAP_OK
+                                        : kap_discoveries_try(config, kap_str(name), kap_str(id ? id : ""), err);
 }
 
 /* --- what is asked for --- */

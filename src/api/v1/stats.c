@@ -5,6 +5,7 @@
 #include "api/v1/resource.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "cluster/membership/cluster_api.h"
 #include "stream/engine/engine.h"
 #include "tasks/task.h"
 
@@ -144,8 +145,7 @@ void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const str
 {
     KAP_AUTO_FREE char *hostname = kap_strndup(api->hostname.p, api->hostname.n);
     struct kap_stat_writer w = { .form = form, .ctx = ctx, .hostname = hostname };
-    if (api->cluster)
-        api->cluster->ids(api->cluster->ctx, w.cluster_id, w.server_id);
+    kap_cluster_get_ids(api->cluster, w.cluster_id, w.server_id);
     write_http(&w, h);
     write_engine(&w, api->engine);
     kap_engine_ingress(api->engine, write_ingress, &w);
@@ -236,8 +236,7 @@ void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t
     struct kap_stat_writer w = { .form = &form, .ctx = &(struct lines){ .out = out, .time_ns = time_ns } };
     KAP_AUTO_FREE char *hostname = kap_strndup(api->hostname.p, api->hostname.n);
     w.hostname = hostname;
-    if (api->cluster)
-        api->cluster->ids(api->cluster->ctx, w.cluster_id, w.server_id);
+    kap_cluster_get_ids(api->cluster, w.cluster_id, w.server_id);
     kap_stat_begin(&w, "kapacitor", NULL);
     kap_stat(&w, KAP_STAT_GAUGE, "num_enabled_tasks", (int64_t)counts.enabled);
     kap_stat(&w, KAP_STAT_GAUGE, "num_subscriptions", (int64_t)kap_api_subscription_count(api));

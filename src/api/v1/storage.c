@@ -1,11 +1,10 @@
-/* /storage: the stores by the names of the stock server, and a copy of the definitions. */
+/* /storage: the stores by the names of the stock server. server/backup.c has /storage/backup. */
 #include "api/v1/resource.h"
 
 #include "base/json_member.h"
 #include "base/mem.h"
 
 #include <jansson.h>
-#include <unistd.h>
 
 static const char *const stores[] = { "handler-specs", "load",  "overrides",   "recordings",
                                       "replays",       "tasks", "topic-states" };
@@ -62,51 +61,8 @@ static void act(void *ctx, struct kap_request *rq)
     json_decref(json);
 }
 
-/* --- backup --- */
-
-struct copy {
-    int fd;
-};
-
-static int64_t read_copy(void *ctx, uint64_t offset, char *buf, size_t n)
-{
-    const struct copy *c = ctx;
-    const ssize_t got = pread(c->fd, buf, n, (off_t)offset);
-    return got > 0 ? got : -1;
-}
-
-static void copy_done(void *ctx)
-{
-    struct copy *c = ctx;
-    close(c->fd);
-    kap_free(c);
-}
-
-static void backup(void *ctx, struct kap_request *rq)
-{
-    const struct kap_api *api = ctx;
-    struct kap_error err;
-    uint64_t size;
-    int fd;
-    const enum kap_status st = api->backup(api->backup_ctx, &fd, &size, &err);
-    if (st != KAP_OK) {
-        kap_reply_failure(rq, st, &err);
-        return;
-    }
-    struct copy *c = KAP_NEW(struct copy);
-    c->fd = fd;
-    kap_reply_stream(rq, 200,
-                     &(struct kap_stream){ .ctx = c,
-                                           .size = size,
-                                           .content_type = "application/octet-stream",
-                                           .file_name = "catalog.db",
-                                           .read = read_copy,
-                                           .done = copy_done });
-}
-
 const struct kap_route kap_routes_storage[] = {
     { "GET", "/storage/stores", list, KAP_FOR_API, 0 },
     { "POST", "/storage/stores/", act, KAP_FOR_API, 0, NULL, "action" },
-    { "GET", "/storage/backup", backup, KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, .audit = "" },
     { NULL, NULL, NULL, 0, 0 },
 };

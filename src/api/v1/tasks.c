@@ -1,6 +1,7 @@
 /* /tasks and /templates: the parameters of requests; all else is the task room's. */
 #include "api/v1/activity_known.h"
 #include "api/v1/proxy.h"
+#include "api/v1/proxy_rpc.h"
 #include "api/v1/resource.h"
 #include "base/actor.h"
 #include "base/mem.h"
@@ -65,8 +66,8 @@ static void list_tasks(void *ctx, struct kap_request *rq)
     if (!read_list_view(rq, &view))
         return;
     struct kap_str *elsewhere = NULL;
-    if (api->peers && !kap_request_is_inner(rq))
-        view.nelsewhere = api->peers->elsewhere(api->peers->ctx, kap_request_arena(rq), &elsewhere);
+    if (api->proxy && !kap_request_is_inner(rq))
+        view.nelsewhere = kap_proxy_list_remote_tasks(api->proxy, kap_request_arena(rq), &elsewhere);
     view.elsewhere = elsewhere;
     struct activity_known *known = NULL;
     if (is_asked_for(&view, "activity")) {

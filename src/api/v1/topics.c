@@ -5,6 +5,7 @@
 #include "api/v1/patch.h"
 #include "api/v1/segments.h"
 #include "base/mem.h"
+#include "cluster/alerts/alerts_api.h"
 #include "config/definitions/handlers.h"
 #include "lang/pipeline/handler.h"
 
@@ -297,8 +298,8 @@ static void delete_topic(const struct kap_api *api, struct kap_str topic, struct
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_delete_topic(topic, &command);
-    api->commands.send(api->commands.ctx, kap_buf_str(&command));
-    kap_reply(rq, api->commands.await(api->commands.ctx) ? 204 : 202);
+    kap_alerts_send_command(api->alerts, kap_buf_str(&command));
+    kap_reply(rq, kap_alerts_await_commands(api->alerts) ? 204 : 202);
 }
 
 static void delete_any(void *ctx, struct kap_request *rq)

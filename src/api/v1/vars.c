@@ -5,6 +5,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "cluster/membership/cluster_api.h"
 #include "tasks/task.h"
 
 struct vars {
@@ -78,8 +79,7 @@ static void write_texts(const struct kap_api *api, struct kap_json *j)
     kap_uuid cluster_id = "", server_id = "";
     KAP_AUTO_BUF struct kap_buf cmdline = { 0 };
     kap_process_file("/proc/self/cmdline", &cmdline);
-    if (api->cluster)
-        api->cluster->ids(api->cluster->ctx, cluster_id, server_id);
+    kap_cluster_get_ids(api->cluster, cluster_id, server_id);
     const struct {
         const char *key, *v;
     } texts[] = {

@@ -7,6 +7,7 @@
 #include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "cluster/input/writes.h"
 #include "config/config.h"
 #include "stream/engine/ordered.h"
 
@@ -101,7 +102,7 @@ static void go_on(struct pending *p)
         accepted(p);
         kap_request_resume(p->rq);
     } else if (kap_engine_has_room(api->engine, p->input, there_is_room, p)) {
-        api->forwarding->send(api->forwarding->ctx, KAP_STEAL(p->input), p->must_be_taken, on_forwarded, p);
+        kap_order_send_input(api->order, KAP_STEAL(p->input), p->must_be_taken, on_forwarded, p);
     }
 }
 
@@ -156,7 +157,7 @@ static void submit(const struct pending *now)
 
 static bool has_members(const struct kap_api *api)
 {
-    return api->forwarding && api->forwarding->has_members(api->forwarding->ctx);
+    return api->order && kap_order_has_members(api->order);
 }
 
 static bool is_wide(struct kap_str s)
@@ -260,14 +261,13 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
         return;
     }
     KAP_AUTO_BUF struct kap_buf outside = { 0 };
-    if (api->waits && api->waits(api->waits_ctx, true, &outside)) {
+    if (kap_api_is_waiting(api, true, &outside)) {
         answers->refused(api, rq, &w, 503, outside.p);
         return;
     }
     /* A member that was removed has no other members any more, and none of its tasks would get the points. */
-    const char *refusal = api->forwarding && !w.is_ordered && !is_subscription(rq)
-                              ? api->forwarding->refusal(api->forwarding->ctx, w.db)
-                              : NULL;
+    const char *refusal = api->order && !w.is_ordered && !is_subscription(rq) ? kap_order_get_refusal(api->order, w.db)
+                                                                              : NULL;
     if (refusal) {
         answers->refused(api, rq, &w, 503, refusal);
         return;

@@ -6,7 +6,6 @@
 #define KAP_CLUSTER_ALERTS_ALERTS_H
 
 #include "alerts/notify/dispatch.h"
-#include "alerts/notify/services.h"
 #include "alerts/state/topics.h"
 #include "alerts/silences/silences.h"
 #include "base/liveness.h"
@@ -61,11 +60,8 @@ void kap_alerts_recall(struct kap_alerts *a, struct kap_tasks *tasks);
 
 struct kap_topics *kap_alerts_topics(struct kap_alerts *a);
 struct kap_str kap_alerts_console_url(const struct kap_alerts *a); /* the base of links in notifications */
-struct kap_outbox_service kap_alerts_outbox(struct kap_alerts *a);
 bool kap_alerts_store_fails(void *alerts); /* the store cannot be written at present; any thread, cheap */
-void kap_alerts_dead_letters(struct kap_alerts *a, struct kap_dead_letter_service *ret);
 struct kap_silences *kap_alerts_silences(struct kap_alerts *a);
-struct kap_command_service kap_alerts_commands(struct kap_alerts *a);
 struct kap_stored_silences; /* config/definitions/silences.h */
 /* The store in which the leader removes silences that end with their alerts, and acknowledges alerts that join an
  * acknowledged incident. NULL: stops that, and waits for a change in progress. To be called while the loop runs. */

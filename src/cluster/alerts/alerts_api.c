@@ -42,9 +42,9 @@ static void write_delivery(void *ctx, const struct kap_delivery_info *i)
     kap_json_object_end(j);
 }
 
-static size_t list_deliveries(void *ctx, const struct kap_history_query *q, size_t most, struct kap_json *j)
+size_t kap_alerts_write_pending(struct kap_alerts *a, const struct kap_history_query *q, size_t most,
+                                struct kap_json *j)
 {
-    const struct kap_alerts *a = ctx;
     const bool all = !q->topic.n && !q->handler.n && !q->event.n;
     struct under_way w = { .q = q, .j = j, .most = most };
     size_t n = 0;
@@ -72,9 +72,9 @@ static void list_on_loop(void *arg)
     kap_dead_letters_json(c->a->dead_letters, c->j);
 }
 
-static void list_letters(void *ctx, struct kap_json *j)
+void kap_alerts_write_dead_letters(struct kap_alerts *a, struct kap_json *j)
 {
-    struct letter_call c = { .a = ctx, .j = j };
+    struct letter_call c = { .a = a, .j = j };
     if (kap_loop_call(c.a->opts.loop, list_on_loop, &c))
         return;
     kap_json_array(j); /* the server is shutting down */
@@ -92,9 +92,9 @@ static void count_on_loop(void *arg)
     l->n = kap_dead_letters_len(l->a->dead_letters);
 }
 
-static size_t count_letters(void *ctx)
+size_t kap_alerts_count_dead_letters(struct kap_alerts *a)
 {
-    struct letters l = { .a = ctx };
+    struct letters l = { .a = a };
     (void)kap_loop_call(l.a->opts.loop, count_on_loop, &l);
     return l.n;
 }
@@ -113,9 +113,9 @@ static enum kap_status change_letter(struct letter_call *c)
     return c->status;
 }
 
-static enum kap_status replay_letter(void *ctx, uint64_t id, struct kap_error *err)
+enum kap_status kap_alerts_replay_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err)
 {
-    struct letter_call c = { .a = ctx, .id = id, .err = err };
+    struct letter_call c = { .a = a, .id = id, .err = err };
     KAP_TRY(kap_dead_letters_read(c.a->dead_letters, id, &c.ev, err));
     const enum kap_status st = change_letter(&c);
     kap_event_unref(c.ev);
@@ -127,9 +127,9 @@ void kap_alerts_quarantine_changed(struct kap_alerts *a)
     kap_dead_letters_release(a->dead_letters);
 }
 
-static enum kap_status drop_letter(void *ctx, uint64_t id, struct kap_error *err)
+enum kap_status kap_alerts_drop_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err)
 {
-    return change_letter(&(struct letter_call){ .a = ctx, .id = id, .err = err });
+    return change_letter(&(struct letter_call){ .a = a, .id = id, .err = err });
 }
 
 bool kap_alerts_store_fails(void *alerts)
@@ -161,25 +161,10 @@ static void report_stuck(void *ctx, const struct kap_dispatch_stats *s)
                                                          .error = s->error });
 }
 
-static void outbox_stuck(void *ctx, void (*fn)(void *fn_ctx, const struct kap_stuck_handler *s), void *fn_ctx)
+void kap_alerts_each_stuck_handler(struct kap_alerts *a, void (*fn)(void *ctx, const struct kap_stuck_handler *s),
+                                   void *ctx)
 {
-    const struct kap_alerts *a = ctx;
-    kap_dispatch_each_stats(a->dispatch, report_stuck, &(struct stuck_call){ a, fn, fn_ctx });
-}
-
-struct kap_outbox_service kap_alerts_outbox(struct kap_alerts *a)
-{
-    return (struct kap_outbox_service){ a, outbox_stuck };
-}
-
-void kap_alerts_dead_letters(struct kap_alerts *a, struct kap_dead_letter_service *ret)
-{
-    *ret = (struct kap_dead_letter_service){ .ctx = a,
-                                             .under_way = list_deliveries,
-                                             .list = list_letters,
-                                             .count = count_letters,
-                                             .replay = replay_letter,
-                                             .drop = drop_letter };
+    kap_dispatch_each_stats(a->dispatch, report_stuck, &(struct stuck_call){ a, fn, ctx });
 }
 
 /* --- statistics --- */

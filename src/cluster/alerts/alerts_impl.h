@@ -8,6 +8,7 @@
 
 #include "alerts/notify/failing.h"
 #include "cluster/alerts/alerts.h"
+#include "cluster/alerts/alerts_api.h"
 #include "cluster/alerts/backlog.h"
 #include "cluster/alerts/dead_letters.h"
 #include "protocol/delivery/delivery.h"

@@ -334,9 +334,9 @@ static bool await_leader(struct kap_alerts *a, void (*set_number)(void *awaited)
     return are_executed;
 }
 
-static bool await_commands(void *ctx)
+bool kap_alerts_await_commands(struct kap_alerts *a)
 {
-    return await_leader(ctx, number_commands);
+    return await_leader(a, number_commands);
 }
 
 bool kap_alerts_await_logged(struct kap_alerts *a)
@@ -344,12 +344,7 @@ bool kap_alerts_await_logged(struct kap_alerts *a)
     return await_leader(a, number_events);
 }
 
-static void send_command(void *ctx, struct kap_str command)
+void kap_alerts_send_command(struct kap_alerts *a, struct kap_str command)
 {
-    queue_command(ctx, command, false);
-}
-
-struct kap_command_service kap_alerts_commands(struct kap_alerts *a)
-{
-    return (struct kap_command_service){ a, send_command, await_commands };
+    queue_command(a, command, false);
 }

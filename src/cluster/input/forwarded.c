@@ -53,17 +53,15 @@ static bool list_database(void *listing, struct kap_str id, struct kap_str json)
     return true;
 }
 
-void order_list_databases(void *order, void (*fn)(void *fn_ctx, struct kap_str database), void *fn_ctx)
+void kap_order_each_database(struct kap_order *o, void (*fn)(void *ctx, struct kap_str database), void *ctx)
 {
-    const struct kap_order *o = order;
     struct kap_error err;
     (void)kap_definitions_each(o->opts.definitions, KAP_DEFINITION_DATABASE, list_database,
-                               &(struct listing){ fn, fn_ctx }, &err);
+                               &(struct listing){ fn, ctx }, &err);
 }
 
-enum kap_status order_set_database(void *order, struct kap_str database, bool on, struct kap_error *err)
+enum kap_status kap_order_set_database(struct kap_order *o, struct kap_str database, bool on, struct kap_error *err)
 {
-    struct kap_order *o = order;
     if (!on && !order_is_forwarded(o, database))
         return kap_fail(err, KAP_ENOTFOUND, "writes to '%.*s' are not forwarded", KAP_STR_ARG(database));
     return on ? kap_definitions_put(o->opts.definitions, KAP_DEFINITION_DATABASE, database, KAP_STR("{}"), err)

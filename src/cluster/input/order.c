@@ -249,16 +249,9 @@ static void on_ticked(void *order)
 
 /* ---- for other parts ---- */
 
-static bool has_members(void *order)
+bool kap_order_has_members(struct kap_order *o)
 {
-    return ((const struct kap_order *)order)->has_members;
-}
-
-struct kap_forwarding_service kap_order_service(struct kap_order *o)
-{
-    return (struct kap_forwarding_service){
-        o, has_members, order_refusal, order_send, order_send_lines, order_list_databases, order_set_database
-    };
+    return o->has_members;
 }
 
 static bool is_in_step(void *order, struct kap_str with)

@@ -5,8 +5,8 @@
 #ifndef KAP_CLUSTER_INPUT_ORDER_H
 #define KAP_CLUSTER_INPUT_ORDER_H
 
-#include "base/forwarding_service.h"
 #include "cluster/alerts/alerts.h"
+#include "cluster/input/writes.h"
 #include "cluster/transfer/handover.h"
 #include "config/definitions/definitions.h"
 
@@ -42,7 +42,6 @@ void kap_order_free(struct kap_order *o);   /* after the loop has drained; NULL 
 void kap_order_members(struct kap_order *o, const struct kap_member_life *members, size_t n);
 
 /* The rest may be called on any thread. */
-struct kap_forwarding_service kap_order_service(struct kap_order *o);
 struct kap_handover_feed kap_order_feed(struct kap_order *o);
 /* Appends why this member is not ready, or with `for_data` why it takes no writes. False: it does not wait. */
 bool kap_order_waits(struct kap_order *o, bool for_data, struct kap_buf *why);

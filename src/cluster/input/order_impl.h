@@ -144,10 +144,7 @@ bool order_is_linked(struct kap_order *o, const char *member);
 void order_put_source(struct kap_buf *out, const struct kap_source *source); /* Packed points follow it. */
 bool order_read_write(struct kap_str bytes, struct kap_write *ret);
 bool order_is_brought(struct kap_str bytes);
-struct kap_work order_work_on(struct kap_str bytes, uint64_t digest); /* of an entry */
-const char *order_refusal(void *order, struct kap_str database);
-void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx);
-enum kap_status order_send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err);
+struct kap_work order_work_on(struct kap_str bytes, uint64_t digest);                              /* of an entry */
 void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done); /* with `o` as ctx */
 void order_sent_all_again(struct kap_order *o); /* newer writes may follow */
 bool order_await_looped(void *order);
@@ -194,7 +191,5 @@ void order_load_responses(struct kap_order *o);
 /* forwarded.c */
 enum kap_status order_watch_databases(struct kap_order *o, struct kap_error *err);
 bool order_is_forwarded(struct kap_order *o, struct kap_str database);
-void order_list_databases(void *order, void (*fn)(void *fn_ctx, struct kap_str database), void *fn_ctx);
-enum kap_status order_set_database(void *order, struct kap_str database, bool on, struct kap_error *err);
 
 #endif

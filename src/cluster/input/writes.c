@@ -229,18 +229,17 @@ static bool is_answered_early(struct kap_order *o, const struct kap_line_batch *
     return is_early;
 }
 
-const char *order_refusal(void *order, struct kap_str database)
+const char *kap_order_get_refusal(struct kap_order *o, struct kap_str database)
 {
-    struct kap_order *o = order;
     return o->refuses && order_is_forwarded(o, database) ? REMOVED : NULL;
 }
 
-void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx)
+void kap_order_send_input(struct kap_order *o, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done,
+                          void *done_ctx)
 {
-    struct kap_order *o = order;
     const struct kap_line_batch *b = kap_input_points(in);
     const struct kap_str db = kap_sym_str(b->points[0].series->family->source->db);
-    const char *why = must_be_taken ? NULL : order_refusal(o, db);
+    const char *why = must_be_taken ? NULL : kap_order_get_refusal(o, db);
     const struct kap_delivery_write how = { .is_data = true,
                                             .is_balanced = !must_be_taken && order_is_forwarded(o, db),
                                             .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
@@ -296,9 +295,9 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
     return last;
 }
 
-enum kap_status order_send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err)
+enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write *w, bool may_wait,
+                                     struct kap_error *err)
 {
-    struct kap_order *o = order;
     if (w->body.n > POINT_BYTES)
         return kap_fail(err, KAP_ELIMIT, "in a cluster a scrape or a message may have 24 MiB at most");
     kap_lock(&o->lock);

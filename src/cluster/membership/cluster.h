@@ -4,7 +4,6 @@
 #ifndef KAP_CLUSTER_MEMBERSHIP_CLUSTER_H
 #define KAP_CLUSTER_MEMBERSHIP_CLUSTER_H
 
-#include "base/cluster_service.h"
 #include "base/members.h"
 #include "base/stats.h"
 #include "protocol/catalog/catalog.h"
@@ -109,8 +108,6 @@ bool kap_cluster_has_api_address(void *cluster, struct kap_str address);
 /* The same, of members that do not run. */
 bool kap_cluster_is_down_at(struct kap_cluster *c, struct kap_str address);
 
-/* What the API shows and does; the functions may be called from any thread but the loop's. */
-void kap_cluster_api(struct kap_cluster *c, struct kap_cluster_service *ret);
 void kap_cluster_stats(struct kap_cluster *c, struct kap_stat_writer *w); /* statistics; any thread but the loop's */
 
 #endif

@@ -2,6 +2,7 @@
 #include "cluster/membership/cluster_impl.h"
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/shadow.h"
 #include "cluster/membership/http_client.h"
 #include <jansson.h>
 #include <stdio.h>
@@ -108,26 +109,25 @@ static void list_on_loop(void *arg)
     }
 }
 
-static void api_members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_listed_member *m), void *fn_ctx)
+void kap_cluster_each_member(struct kap_cluster *c, void (*fn)(void *ctx, const struct kap_listed_member *m), void *ctx)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct listing l = { .c = ctx, .arena = arena };
+    struct listing l = { .c = c, .arena = arena };
     kap_loop_call(l.c->opts.loop, list_on_loop, &l);
     for (size_t i = 0; i < l.n; i++)
-        fn(fn_ctx, &l.members[i]);
+        fn(ctx, &l.members[i]);
 }
 
-static bool api_initialized(void *ctx)
+bool kap_cluster_is_initialized(struct kap_cluster *c)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct listing l = { .c = ctx, .arena = arena };
+    struct listing l = { .c = c, .arena = arena };
     kap_loop_call(l.c->opts.loop, list_on_loop, &l);
     return l.initialized;
 }
 
-static void api_ids(void *ctx, kap_uuid cluster_id, kap_uuid server_id)
+void kap_cluster_get_ids(struct kap_cluster *c, kap_uuid cluster_id, kap_uuid server_id)
 {
-    struct kap_cluster *c = ctx;
     kap_lock(&c->lock);
     memcpy(cluster_id, c->cluster_id, sizeof c->cluster_id);
     kap_unlock(&c->lock);
@@ -146,9 +146,9 @@ static void removal_on_loop(void *arg)
     r->found = kap_catalog_was_dropped(r->c->catalog, KAP_CATALOG_MEMBER, r->id);
 }
 
-static bool api_was_removed(void *ctx, struct kap_str member_id)
+bool kap_cluster_has_removed(struct kap_cluster *c, struct kap_str member_id)
 {
-    struct removal r = { .c = ctx, .id = member_id };
+    struct removal r = { .c = c, .id = member_id };
     kap_loop_call(r.c->opts.loop, removal_on_loop, &r);
     return r.found;
 }
@@ -175,16 +175,18 @@ static void name_port(struct kap_str address, struct kap_error *err)
     json_decref(who);
 }
 
-static int api_rpc_port(void *ctx)
+int kap_cluster_get_rpc_port(struct kap_cluster *c)
 {
-    return kap_rpc_net_port(((struct kap_cluster *)ctx)->rpc);
+    return kap_rpc_net_port(c->rpc);
 }
 
-static enum kap_status api_add(void *ctx, struct kap_str rpc_address, struct kap_str fingerprint,
-                               struct kap_str join_token, kap_uuid ret_id, struct kap_error *err)
+enum kap_status kap_cluster_add_member(struct kap_cluster *c, struct kap_str rpc_address, struct kap_str fingerprint,
+                                       struct kap_str join_token, kap_uuid ret_id, struct kap_error *err)
 {
+    if (kap_is_shadow())
+        return kap_fail(err, KAP_ESTATE, "a server in shadow mode has no cluster");
     struct kap_cluster_command cmd = {
-        .c = ctx, .argument = rpc_address, .fingerprint = fingerprint, .join_token = join_token, .err = err
+        .c = c, .argument = rpc_address, .fingerprint = fingerprint, .join_token = join_token, .err = err
     };
     if (run_command(&cmd) != KAP_OK) {
         if (cmd.status == KAP_EIO || cmd.status == KAP_ETIMEOUT)
@@ -195,32 +197,18 @@ static enum kap_status api_add(void *ctx, struct kap_str rpc_address, struct kap
     return KAP_OK;
 }
 
-static void api_join_token(void *ctx, char ret[KAP_JOIN_TOKEN_SIZE])
+void kap_cluster_make_join_token(struct kap_cluster *c, char ret[KAP_JOIN_TOKEN_SIZE])
 {
     _Static_assert(KAP_JOIN_TOKEN_SIZE == KAP_JOIN_TOKEN_LEN + 1, "they are the same");
-    kap_consents_token(((struct kap_cluster *)ctx)->consents, ret);
+    kap_consents_token(c->consents, ret);
 }
 
-static enum kap_status api_remove(void *ctx, struct kap_str member_id, struct kap_error *err)
+enum kap_status kap_cluster_remove_member(struct kap_cluster *c, struct kap_str member_id, struct kap_error *err)
 {
-    struct kap_cluster_command cmd = { .c = ctx, .argument = member_id, .remove = true, .err = err };
+    struct kap_cluster_command cmd = { .c = c, .argument = member_id, .remove = true, .err = err };
     *err = (struct kap_error){ .status = KAP_OK };
     cmd.c->io.before_removal(cmd.c->io.ctx, member_id);
     return run_command(&cmd);
-}
-
-void kap_cluster_api(struct kap_cluster *c, struct kap_cluster_service *ret)
-{
-    *ret = (struct kap_cluster_service){ .ctx = c,
-                                         .members = api_members,
-                                         .initialized = api_initialized,
-                                         .ids = api_ids,
-                                         .was_removed = api_was_removed,
-                                         .add = api_add,
-                                         .join_token = api_join_token,
-                                         .rpc_port = api_rpc_port,
-                                         .remove = api_remove };
-    kap_cluster_status_api(ret);
 }
 
 struct stats {

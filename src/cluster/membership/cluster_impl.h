@@ -3,6 +3,7 @@
 #define KAP_CLUSTER_MEMBERSHIP_CLUSTER_IMPL_H
 
 #include "net/gossip/net.h"
+#include "cluster/membership/cluster_api.h"
 #include "protocol/members/member.h"
 #include "net/rpc/net.h"
 #include "net/rpc/tls.h"
@@ -137,8 +138,6 @@ void kap_cluster_observer_problems(struct kap_cluster *c, void (*fn)(void *ctx, 
                                    void *ctx);
 /* cluster_catalog.c */
 enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error *err);
-/* cluster_status.c: the part of *ret that only looks, and the gossip keys. */
-void kap_cluster_status_api(struct kap_cluster_service *ret);
 /* cluster_address.c: where others reach this member */
 unsigned kap_cluster_fixed_addresses(const struct kap_cluster *c); /* enum kap_member_fixed */
 /* Puts what the list says of us into hello and gossip. */

@@ -36,9 +36,10 @@ static void observers_on_loop(void *arg)
     }
 }
 
-static void api_observers(void *ctx, void (*fn)(void *fn_ctx, const struct kap_listed_observer *o), void *fn_ctx)
+void kap_cluster_each_observer(struct kap_cluster *c, void (*fn)(void *ctx, const struct kap_listed_observer *o),
+                               void *ctx)
 {
-    struct look l = { .c = ctx, .observer = fn, .ctx = fn_ctx };
+    struct look l = { .c = c, .observer = fn, .ctx = ctx };
     kap_loop_call(l.c->opts.loop, observers_on_loop, &l);
 }
 
@@ -71,9 +72,8 @@ void kap_cluster_set_owners(struct kap_cluster *c, const struct kap_str *ids, si
     kap_unlock(&c->lock);
 }
 
-static size_t api_topic_members(void *ctx, struct kap_str topic, kap_uuid *ret, size_t max)
+size_t kap_cluster_list_topic_members(struct kap_cluster *c, struct kap_str topic, kap_uuid *ret, size_t max)
 {
-    struct kap_cluster *c = ctx;
     const struct kap_config_alert *alert = kap_config_section(c->opts.config, "alert");
     kap_lock(&c->lock);
     size_t n = KAP_MIN(c->nalert_members, max);
@@ -85,9 +85,9 @@ static size_t api_topic_members(void *ctx, struct kap_str topic, kap_uuid *ret, 
     return n;
 }
 
-static size_t api_task_members(void *ctx, struct kap_str task, kap_uuid *ret, size_t max)
+size_t kap_cluster_list_task_members(struct kap_cluster *c, struct kap_str task, kap_uuid *ret, size_t max)
 {
-    const struct kap_placement all = kap_cluster_placement(ctx), p = who_works(ctx);
+    const struct kap_placement all = kap_cluster_placement(c), p = who_works(c);
     uint32_t rank[KAP_MEMBERS_MAX] = { 0 };
     size_t n = 0;
     kap_placement_rank(&all, task, rank);
@@ -154,9 +154,9 @@ static void status_on_loop(void *arg)
     kap_json_array_end(l->j);
 }
 
-static void api_status(void *ctx, struct kap_json *j)
+void kap_cluster_write_status(struct kap_cluster *c, struct kap_json *j)
 {
-    struct look l = { .c = ctx, .j = j };
+    struct look l = { .c = c, .j = j };
     kap_loop_call(l.c->opts.loop, status_on_loop, &l);
 }
 
@@ -331,9 +331,9 @@ static void clock_on_loop(void *arg)
     own_clock(l->c, &l->text);
 }
 
-static bool api_clock_warning(void *ctx, char *ret, size_t size)
+bool kap_cluster_get_clock_warning(struct kap_cluster *c, char *ret, size_t size)
 {
-    struct clock_look l = { .c = ctx };
+    struct clock_look l = { .c = c };
     kap_loop_call(l.c->opts.loop, clock_on_loop, &l);
     const bool any = l.text.n > 0;
     snprintf(ret, size, "%s", any ? l.text.p : "");
@@ -363,12 +363,13 @@ static void own_problems_on_loop(void *arg)
         report(l, true, "definitions cannot be stored here: is the disk full?");
 }
 
-static void api_problems(void *ctx, bool own, void (*fn)(void *fn_ctx, const char *text, bool may_pass), void *fn_ctx)
+void kap_cluster_each_problem(struct kap_cluster *c, bool own, void (*fn)(void *ctx, const char *text, bool may_pass),
+                              void *ctx)
 {
-    struct look l = { .c = ctx, .problem = fn, .ctx = fn_ctx };
+    struct look l = { .c = c, .problem = fn, .ctx = ctx };
     kap_loop_call(l.c->opts.loop, own ? own_problems_on_loop : problems_on_loop, &l);
     if (!own)
-        kap_cluster_observer_problems(l.c, fn, fn_ctx);
+        kap_cluster_observer_problems(l.c, fn, ctx);
 }
 
 /* --- gossip keys --- */
@@ -399,9 +400,9 @@ static void keys_on_loop(void *arg)
     kap_json_array_end(l->j);
 }
 
-static void api_gossip_keys(void *ctx, struct kap_json *j)
+void kap_cluster_write_gossip_keys(struct kap_cluster *c, struct kap_json *j)
 {
-    struct look l = { .c = ctx, .j = j };
+    struct look l = { .c = c, .j = j };
     kap_loop_call(l.c->opts.loop, keys_on_loop, &l);
 }
 
@@ -431,22 +432,10 @@ static void rotate_on_loop(void *arg)
     kap_cluster_touch(c);
 }
 
-static enum kap_status api_rotate(void *ctx, struct kap_error *err)
+enum kap_status kap_cluster_rotate_gossip_key(struct kap_cluster *c, struct kap_error *err)
 {
-    struct rotation r = { .c = ctx, .err = err };
+    struct rotation r = { .c = c, .err = err };
     if (!kap_loop_call(r.c->opts.loop, rotate_on_loop, &r))
         return kap_fail(err, KAP_ESTATE, "the server is shutting down");
     return r.status;
-}
-
-void kap_cluster_status_api(struct kap_cluster_service *ret)
-{
-    ret->observers = api_observers;
-    ret->topic_members = api_topic_members;
-    ret->task_members = api_task_members;
-    ret->status = api_status;
-    ret->problems = api_problems;
-    ret->clock_warning = api_clock_warning;
-    ret->gossip_keys = api_gossip_keys;
-    ret->rotate_gossip_key = api_rotate;
 }

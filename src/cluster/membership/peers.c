@@ -301,3 +301,15 @@ void kap_peers_free(struct kap_peers *p)
     kap_buf_done(&p->spare);
     kap_free(p);
 }
+
+size_t kap_peers_list_reachable(struct kap_peers *p, kap_uuid *ret, size_t max)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    kap_peers_meet(p);
+    const size_t npeers = kap_peers_list(p, peers, KAP_COUNT(peers));
+    size_t n = 0;
+    for (size_t i = 0; i < npeers && n < max; i++)
+        if (peers[i].lives && peers[i].linked)
+            memcpy(ret[n++], peers[i].id, sizeof ret[0]);
+    return n;
+}

@@ -49,6 +49,8 @@ unsigned kap_peers_protocol(const struct kap_peers *p, const char *member);
 void kap_peers_meet(struct kap_peers *p);
 /* The other members; at most `max`. Any thread. */
 size_t kap_peers_list(struct kap_peers *p, struct kap_peer *ret, size_t max);
+/* The IDs of the other members that can be called, after kap_peers_meet(). */
+size_t kap_peers_list_reachable(struct kap_peers *p, kap_uuid *ret, size_t max);
 /* A call in two steps, so that a thread can have several in progress. Each one that was begun must be ended, which waits
  * as kap_peers_call() does. */
 struct kap_asking *kap_peers_begin(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,

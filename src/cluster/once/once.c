@@ -99,9 +99,9 @@ static enum kap_once_end make_call(struct call *c, const struct kap_once_work *w
     return await_answer(c, work->cancel) == KAP_ONCE_KNOWN && result->code != own_code ? KAP_ONCE_KNOWN : KAP_ONCE_RAN;
 }
 
-static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret)
+enum kap_once_end kap_once_run_work(struct kap_once_service *s, const struct kap_once_work *work,
+                                    struct kap_once_result *ret)
 {
-    struct kap_once_service *s = ctx;
     struct kap_peer other;
     if (kap_peers_list(s->opts.peers, &other, 1) == 0) {
         if (kap_cluster_ends_tasks(s->opts.cluster))
@@ -121,11 +121,6 @@ static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, s
     }
     kap_loop_post(s->opts.loop, end_call, c);
     return end;
-}
-
-struct kap_once kap_once_service_api(struct kap_once_service *s)
-{
-    return (struct kap_once){ s, run_once };
 }
 
 /* --- work without a result --- */

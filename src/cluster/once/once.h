@@ -20,7 +20,9 @@ struct kap_once_service_options {
 
 struct kap_once_service *kap_once_service_new(const struct kap_once_service_options *opts);
 void kap_once_service_free(struct kap_once_service *s); /* after the loop has drained; NULL is fine */
-struct kap_once kap_once_service_api(struct kap_once_service *s);
+/* Waits until the work is done. A server without a cluster just does it. Any thread but the loop's. */
+enum kap_once_end kap_once_run_work(struct kap_once_service *s, const struct kap_once_work *work,
+                                    struct kap_once_result *ret);
 /* This member is the first one for work of that name that it reaches. Any thread. */
 bool kap_once_service_is_first(struct kap_once_service *s, struct kap_str name);
 

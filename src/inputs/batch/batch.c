@@ -184,15 +184,15 @@ static bool ask_influxdb(void *ctx, struct kap_once_result *ret)
 static enum kap_status ask_once(struct delivery *d, struct kap_error *err)
 {
     struct asker *a = d->asker;
-    const struct kap_once *once = &a->owner->opt.once;
+    const struct kap_batches_options *opt = &a->owner->opt;
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct query q = { d, err, KAP_OK };
     struct kap_once_result result = { 0 };
     kap_buf_addf(&name, "%s %lld %lld", kap_batch_source_node(a->source)->name, (long long)a->anchor_ns,
                  (long long)d->tick_ns);
     const struct kap_once_work work = { kap_str(a->task), kap_buf_str(&name), QUERY_NS, &a->stopped, ask_influxdb, &q };
-    const enum kap_once_end end = once->run ? once->run(once->ctx, &work, &result)
-                                            : (ask_influxdb(&q, NULL), KAP_ONCE_RAN);
+    const enum kap_once_end end = opt->run_once ? opt->run_once(opt->once_ctx, &work, &result)
+                                                : (ask_influxdb(&q, NULL), KAP_ONCE_RAN);
     if (end == KAP_ONCE_KNOWN)
         q.status = kap_batch_source_read(a->source, kap_buf_str(&result.data), take_block, d, err);
     else if (end == KAP_ONCE_CANCELLED)

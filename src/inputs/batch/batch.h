@@ -24,7 +24,9 @@ struct kap_batches_options {
     struct kap_influxdb *influxdb;
     const struct kap_clock *clock;
     const struct kap_zone *zone; /* of cron schedules */
-    struct kap_once once;        /* one replica of a task asks, and the others get its answer; all NULL: each asks */
+    /* One replica of a task asks, and the others get its answer. NULL: each asks. */
+    enum kap_once_end (*run_once)(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret);
+    void *once_ctx;
     /* The previous process has made its queries up to this tick, except for those that `unanswered` lists. 0: not known. */
     int64_t done_ns;
     struct kap_str unanswered; /* the ID of a task and a tick for each one, in the forms of base/data/binary.h */

@@ -2,7 +2,7 @@
 
 bool kap_intake_has_members(const struct kap_point_intake *in)
 {
-    return in->cluster && in->cluster->has_members(in->cluster->ctx);
+    return in->cluster && in->has_members(in->cluster);
 }
 
 enum kap_status kap_intake_write(const struct kap_point_intake *in, const struct kap_write *w, size_t *n,
@@ -22,6 +22,6 @@ enum kap_status kap_intake_write(const struct kap_point_intake *in, const struct
         lines.body = kap_buf_str(&good);
     }
     if (has_points && lines.body.n > 0)
-        KAP_TRY(in->cluster->send_lines(in->cluster->ctx, &lines, true, err));
+        KAP_TRY(in->send_lines(in->cluster, &lines, true, err));
     return status;
 }

@@ -3,12 +3,14 @@
 #ifndef KAP_INPUTS_LISTENERS_INTAKE_H
 #define KAP_INPUTS_LISTENERS_INTAKE_H
 
-#include "base/forwarding_service.h"
 #include "stream/engine/engine.h"
 
 struct kap_point_intake {
     struct kap_engine *engine;
-    const struct kap_forwarding_service *cluster; /* NULL: there is none */
+    /* The cluster is a higher layer: see cluster/input/writes.h. NULL: there is none. */
+    void *cluster;
+    bool (*has_members)(void *cluster);
+    enum kap_status (*send_lines)(void *cluster, const struct kap_write *w, bool may_wait, struct kap_error *err);
 };
 
 bool kap_intake_has_members(const struct kap_point_intake *in);

@@ -8,7 +8,7 @@
 #include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "server/history/records.h"
+#include "cluster/records/records.h"
 #include "config/section_audit.h"
 #include "config/definitions/users.h"
 #include "api/http/request.h"

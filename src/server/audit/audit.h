@@ -1,5 +1,5 @@
 /* The audit: who changed what, when, and how. Each member records its own changes, in a journal below data_dir and in the
- * log; server/history/records.h copies the journal to the others.
+ * log; cluster/records/records.h copies the journal to the others.
  *
  * A change of a definition is recorded with its difference. Any other request that may have changed something is recorded
  * with its path, unless its route has KAP_ROUTE_NO_AUDIT. Who makes a change is found by base/actor.h. Logins and tokens of

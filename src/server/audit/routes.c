@@ -6,7 +6,7 @@
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
-#include "server/history/records.h"
+#include "cluster/records/records.h"
 
 enum { USUAL_ROWS = 100, MOST_ROWS = 10000 };
 #define USUAL_NS (7 * 24 * KAP_HOUR)

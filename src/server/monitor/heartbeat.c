@@ -10,6 +10,7 @@
 #include "base/shadow.h"
 #include "base/json_member.h"
 #include "base/timer.h"
+#include "cluster/alerts/alerts_api.h"
 #include "history/history.h"
 #include "server/monitor/heartbeat_data.h"
 #include "cluster/membership/http_client.h"
@@ -22,7 +23,7 @@
 struct kap_heartbeat {
     const struct kap_api *api;
     const struct kap_config_heartbeat *config;
-    struct kap_once once;
+    struct kap_once_service *once;
     const char **headers; /* "Name: value", NULL at the end */
     int64_t moved_ns;     /* when the tasks here had last processed something; monotonic */
     struct kap_heartbeat_data *data;
@@ -150,11 +151,11 @@ static void find_refusing(struct stuck *all)
     struct refusing r = { all, json_object() };
     kap_history_each_handler(api->history, note_attempt, &r);
     ask_others(all, KAP_HTTP_BASE "/alerts/handlers", note_their_attempts, &r);
-    if (r.has_any && api->dead_letters) {
+    if (r.has_any) {
         struct kap_json_tree tree;
         struct kap_json j;
         kap_json_tree_init(&j, &tree);
-        api->dead_letters->list(api->dead_letters->ctx, &j);
+        kap_alerts_write_dead_letters(api->alerts, &j);
         json_t *own = json_pack("{s:o}", "dead-letters", kap_json_tree_done(&j));
         note_letters(&r, own);
         json_decref(own);
@@ -208,8 +209,7 @@ static bool beat(void *ctx, struct kap_once_result *ret)
 {
     struct kap_heartbeat *h = ctx;
     struct stuck all = { .h = h };
-    if (h->api->outbox.stuck)
-        h->api->outbox.stuck(h->api->outbox.ctx, note_own, &all);
+    kap_alerts_each_stuck_handler(h->api->alerts, note_own, &all);
     if (all.why.n == 0)
         ask_others(&all, KAP_HTTP_BASE "/cluster/status", note_theirs, &all);
     if (all.why.n == 0 && h->config->delivery_timeout_ns)
@@ -245,7 +245,7 @@ static void look(struct kap_heartbeat *h, int64_t slot)
         report(h, "this member takes no part in the heartbeat", "its tasks process no data");
         return;
     }
-    if (h->once.run(h->once.ctx, &work, &result) == KAP_ONCE_KNOWN) {
+    if (kap_once_run_work(h->once, &work, &result) == KAP_ONCE_KNOWN) {
         h->was_quiet = false;
         kap_buf_done(&result.data);
     }
@@ -272,7 +272,7 @@ static const char **header_lines(const struct kap_config_pairs *pairs)
     return lines;
 }
 
-enum kap_status kap_heartbeat_new(const struct kap_api *api, const struct kap_once *once, struct kap_heartbeat **ret,
+enum kap_status kap_heartbeat_new(const struct kap_api *api, struct kap_once_service *once, struct kap_heartbeat **ret,
                                   struct kap_error *err)
 {
     const struct kap_config_heartbeat *config = kap_config_section(api->config, "heartbeat");
@@ -281,7 +281,7 @@ enum kap_status kap_heartbeat_new(const struct kap_api *api, const struct kap_on
     struct kap_heartbeat *h = KAP_NEW(struct kap_heartbeat);
     h->api = api;
     h->config = config;
-    h->once = *once;
+    h->once = once;
     h->data = kap_heartbeat_data_new(api);
     h->headers = header_lines(&config->headers);
     kap_timer_start(&h->timer, "heartbeat", run, h, 0);

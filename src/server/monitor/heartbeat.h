@@ -8,13 +8,13 @@
 #define KAP_SERVER_MONITOR_HEARTBEAT_H
 
 #include "api/v1/api.h"
-#include "base/once.h"
+#include "cluster/once/once.h"
 #include "config/config.h"
 
 struct kap_heartbeat;
 
 /* *ret stays NULL if no URL is configured, and in shadow mode. */
-enum kap_status kap_heartbeat_new(const struct kap_api *api, const struct kap_once *once, struct kap_heartbeat **ret,
+enum kap_status kap_heartbeat_new(const struct kap_api *api, struct kap_once_service *once, struct kap_heartbeat **ret,
                                   struct kap_error *err);
 void kap_heartbeat_free(struct kap_heartbeat *h);                             /* NULL is fine */
 void kap_heartbeat_stats(struct kap_heartbeat *h, struct kap_stat_writer *w); /* the same */

@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "base/quarantine.h"
 #include "base/timer.h"
+#include "cluster/alerts/alerts_api.h"
+#include "cluster/membership/peers.h"
 #include "stream/engine/engine.h"
 #include "tasks/failing.h"
 #include "tasks/task.h"
@@ -155,7 +157,7 @@ static void add_task(struct kap_task_alerts *a, json_t *alerts, struct kap_str i
 static bool is_alone(const struct kap_api *api)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
-    return !api->peers || api->peers->others(api->peers->ctx, members, KAP_MEMBERS_MAX) == 0;
+    return kap_peers_list_reachable(api->peers, members, KAP_MEMBERS_MAX) == 0;
 }
 
 /* In a cluster the task may still fail on another member. So the alert ends there when no member repeats it. */
@@ -241,8 +243,7 @@ static void look_at_handlers(struct kap_task_alerts *a, json_t *alerts)
     a->unreached = json_object();
     if (a->api->topics)
         kap_topics_each_unreached(a->api->topics, note_unreached, &all);
-    if (a->api->outbox.stuck)
-        a->api->outbox.stuck(a->api->outbox.ctx, note_stuck, &all);
+    kap_alerts_each_stuck_handler(a->api->alerts, note_stuck, &all);
     json_object_foreach(before, key, one)
     {
         json_t *labels = json_array_get(one, 0);

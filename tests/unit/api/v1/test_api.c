@@ -1,8 +1,11 @@
-/* The resources over real sockets, with a real engine behind them. */
+/* The resources over real sockets, with a real engine and a real member behind them. */
 #include "api/http/client.h"
+#include "api/member.h"
 
 #include "alerts/state/topics.h"
 #include "api/v1/api.h"
+#include "cluster/alerts/alerts_api.h"
+#include "cluster/membership/cluster_api.h"
 #include "server/monitor/task_alerts.h"
 #include "base/duration.h"
 #include "base/log.h"
@@ -17,75 +20,15 @@
 
 #define BASE "/kapacitor/v1"
 
-/* --- a handler kind for the test --- */
+static _Atomic int64_t skipped_ns; /* by the wall clock of the member */
 
-struct tcp {
-    struct kap_str address;
-};
-static void tcp_init(void *options)
+static int64_t read_wall_clock(void *ctx)
 {
-    *(struct tcp *)options = (struct tcp){ .address = KAP_STR("") };
-}
-static const struct kap_prop tcp_props[] = {
-    KAP_PROP_AT(STRING, struct tcp, address, "address", "address", "Where to."), { .kind = KAP_PROP_END }
-};
-static enum kap_verdict tcp_send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                                 struct kap_error *err)
-{
-    return KAP_SENT;
-}
-static const struct kap_handler_type tcp_type = { .kind = "tcp",
-                                                  .method = "tcp",
-                                                  .options_size = sizeof(struct tcp),
-                                                  .init = tcp_init,
-                                                  .props = tcp_props,
-                                                  .send = tcp_send };
-static const struct kap_handler_type *const types[] = { &tcp_type, NULL };
-
-static void no_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
-{
-    *ret = (struct kap_handler_env){ .hostname = KAP_STR("h") };
+    return kap_clock_wall(&kap_clock_system) + skipped_ns;
 }
 
-/* --- a cluster of one --- */
-
-static void members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_listed_member *m), void *fn_ctx)
-{
-    fn(fn_ctx, &(struct kap_listed_member){ .id = KAP_STR("m1"),
-                                            .gossip_address = KAP_STR("h:9090"),
-                                            .rpc_address = KAP_STR("h:9091"),
-                                            .api_address = KAP_STR("h:9092"),
-                                            .roles = KAP_STR("worker"),
-                                            .status = KAP_STR("alive"),
-                                            .fingerprint = KAP_STR("3f2a-91c0") });
-}
-static bool initialized(void *ctx)
-{
-    return false;
-}
-static void ids(void *ctx, char cluster_id[37], char server_id[37])
-{
-    memcpy(cluster_id, "c1", 3);
-    memcpy(server_id, "m1", 3);
-}
-static enum kap_status add(void *ctx, struct kap_str address, struct kap_str fingerprint, struct kap_str join_token,
-                           char ret_id[37], struct kap_error *err)
-{
-    if (kap_str_is(address, "other:9091"))
-        return kap_fail(err, KAP_ESTATE, "it belongs to another cluster");
-    if (fingerprint.n)
-        return kap_fail(err, KAP_ESTATE, "refused: not %.*s", KAP_STR_ARG(fingerprint));
-    memcpy(ret_id, "m1", 3);
-    return KAP_OK;
-}
-static enum kap_status drop(void *ctx, struct kap_str id, struct kap_error *err)
-{
-    return kap_str_is(id, "m1") ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no member %.*s", KAP_STR_ARG(id));
-}
-static const struct kap_cluster_service cluster = { NULL, members, initialized, ids, add, drop };
-
-/* --- the server --- */
-
+static struct kap_clock test_clock;
+static struct test_member member;
 static struct kap_registry registry;
 static struct kap_services services;
 static struct kap_definitions *definitions;
@@ -103,30 +46,17 @@ static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
     kap_outputs_unpublish(ctx, task, endpoint);
 }
 
-static void execute(void *topics, struct kap_str command)
-{
-    kap_topics_execute(topics, command);
-}
-
-static bool are_executed(void *topics)
-{
-    return true;
-}
-
-/* A server without a cluster executes each command at once. */
-static struct kap_command_service commands_for(struct kap_topics *topics)
-{
-    return (struct kap_command_service){ topics, execute, are_executed };
-}
-
 static int start(void **cmocka_state)
 {
     struct kap_error err;
     kap_log_set_level(KAP_LOG_OFF);
-    registry = (struct kap_registry){ .nodes = kap_node_types, .handlers = types };
-    api = (struct kap_api){
-        .cluster = &cluster, .hostname = KAP_STR("h"), .default_rp = KAP_STR("autogen"), .clock = &kap_clock_system
-    };
+    registry = (struct kap_registry){ .nodes = kap_node_types, .handlers = kap_handler_types };
+    test_clock = kap_clock_system;
+    test_clock.wall_ns = read_wall_clock;
+    assert_int_equal(make_test_dir(cmocka_state), 0);
+    start_member(&member, "member", &test_clock);
+    api = member.api;
+    api.default_rp = KAP_STR("autogen");
     api.outputs = kap_outputs_new();
     services = (struct kap_services){
         .ctx = api.outputs, .clock = &kap_clock_system, .publish = publish, .unpublish = unpublish
@@ -142,8 +72,6 @@ static int start(void **cmocka_state)
            &api.tasks, &err),
        &err);
     kap_tasks_start(api.tasks);
-    api.topics = kap_topics_new(&(struct kap_topics_options){ .types = types, .persist = true, .env = no_env });
-    api.commands = commands_for(api.topics);
     OK(kap_topic_handlers_new(definitions, api.topics, &api.handlers, &err), &err);
     server = kap_httpd_new(&(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0") });
     kap_api_routes(server, &api);
@@ -156,12 +84,12 @@ static int stop(void **cmocka_state)
 {
     kap_httpd_free(server);
     kap_topic_handlers_free(api.handlers);
-    kap_topics_free(api.topics);
     kap_tasks_free(api.tasks);
     kap_engine_free(api.engine);
     kap_outputs_free(api.outputs);
     kap_definitions_memory_free(definitions);
-    return 0;
+    stop_member(&member);
+    return drop_test_dir(cmocka_state);
 }
 
 #define ERROR(text) "{\n    \"error\": \"" text "\"\n}"
@@ -268,57 +196,37 @@ TEST(a_bad_write_is_a_line_of_text)
     CALLS(port, "GET", BASE "/write?db=d&rp=r", NULL, NULL, 404, ERROR("Not Found"));
 }
 
-static int64_t time_of_test;
-
-static int64_t test_time(void *ctx)
-{
-    return time_of_test;
-}
-
-static struct kap_topics *posted; /* executes the commands */
-
-static void note_alert(void *ctx, struct kap_event *ev)
-{
-    struct kap_decision d = { 0 };
-    kap_buf_addf(ctx, "%.*s: %.*s %d\n", KAP_STR_ARG(ev->topic), KAP_STR_ARG(ev->id), (int)ev->level);
-    kap_topics_apply(posted, ev, time_of_test, &d);
-    kap_decision_done(&d);
-}
-
-/* What comes to a task, and then whether it is an alert a minute later. */
-static void look_after(struct kap_task_alerts *a, const char *lines, struct kap_buf *alerts, const char *want)
+/* What comes to a task, and the level of its alert a minute later. NULL: there is no alert. */
+static void look_after(struct kap_task_alerts *a, const char *lines, const char *level)
 {
     CALLS(port, "POST", BASE "/write?db=d&rp=r", NULL, lines, 204, "");
     kap_engine_drain(api.engine);
-    kap_buf_reset(alerts);
-    time_of_test += INT64_C(61000000000);
-    kap_task_alerts_look(a, time_of_test);
-    STR_EQ(kap_buf_str(alerts), want);
+    skipped_ns += 61 * KAP_S;
+    kap_task_alerts_look(a, kap_clock_wall(&test_clock));
+    assert_true(kap_alerts_await_commands(api.alerts));
+    assert_true(kap_alerts_await_logged(api.alerts));
+    if (level)
+        check_json("GET", BASE "/alerts/topics/kapacitor", NULL, 200, "level", level);
+    else
+        CALLS(port, "GET", BASE "/alerts/topics/kapacitor", NULL, NULL, 404, NULL);
 }
 
 TEST(a_task_at_which_all_points_fail_is_an_alert)
 {
-    static const struct kap_clock clock = { test_time, test_time, NULL };
-    KAP_AUTO_BUF struct kap_buf alerts = { 0 };
-    time_of_test = kap_clock_wall(&kap_clock_system);
-    api.clock = &clock;
-    posted = kap_topics_new(
-        &(struct kap_topics_options){ .clock = &clock, .driver = { .ctx = &alerts, .raise = note_alert } });
-    api.commands = commands_for(posted);
     struct kap_task_alerts *a = kap_task_alerts_idle(&api);
     check_json("POST", BASE "/tasks",
                "{\"id\": \"e\", \"status\": \"enabled\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}],"
                " \"script\": \"stream|from().measurement('e')|eval(lambda: \\\"n\\\" + 1.0).as('x')\"}",
                200, "executing", "true");
-    look_after(a, "e v=1 1\ne v=1 2\n", &alerts, "");
-    look_after(a, "e v=1 3\ne v=1 4\n", &alerts, "kapacitor: TaskFails{severity=\"critical\",task=\"e\"} 3\n");
-    look_after(a, "e n=1 5\n", &alerts, "kapacitor: TaskFails{severity=\"critical\",task=\"e\"} 0\n");
-    look_after(a, "e n=1 6\n", &alerts, "");
+    look_after(a, "e v=1 1\ne v=1 2\n", NULL);
+    look_after(a, "e v=1 3\ne v=1 4\n", "\"CRITICAL\"");
+    CALLS(port, "GET", BASE "/alerts/topics/kapacitor/events/TaskFails%7Bseverity=%22critical%22,task=%22e%22%7D", NULL,
+          NULL, 200, NULL);
+    look_after(a, "e n=1 5\n", "\"OK\"");
+    look_after(a, "e n=1 6\n", "\"OK\"");
+    check_json("GET", BASE "/alerts/topics/kapacitor", NULL, 200, "collected", "2");
     kap_task_alerts_free(a);
     CALLS(port, "DELETE", BASE "/tasks/e", NULL, NULL, 204, "");
-    api.clock = &kap_clock_system;
-    api.commands = commands_for(api.topics);
-    kap_topics_free(posted);
 }
 
 static int64_t points_taken(void)
@@ -590,23 +498,45 @@ TEST(the_log_is_followed)
     close(one);
 }
 
-TEST(the_cluster_is_shown_and_changed)
+static void describe_member(void *text, const struct kap_listed_member *m)
 {
-    check_json("GET", BASE "/cluster", NULL, 200, NULL,
-               "{\"cluster-id\":\"c1\",\"link\":{\"href\":\"/kapacitor/v1/"
-               "cluster\",\"rel\":\"self\"},\"local-member-id\":\"m1\",\"members\":["
-               "{\"api-address\":\"h:9092\",\"fingerprint\":\"3f2a-91c0\",\"gossip-address\":\"h:9090\",\"id\":\"m1\","
-               "\"roles\":\"worker\","
-               "\"rpc-address\":\"h:9091\","
-               "\"status\":\"alive\"}],\"observers\":[],\"state\":\"uninitialized\"}");
-    CALLS(port, "POST", BASE "/cluster/members", NULL, "{\"rpc-address\": \"x:9091\"}", 200, NULL);
-    CALLS(port, "POST", BASE "/cluster/members", NULL, "{\"rpc-address\": \"x:9091\", \"fingerprint\": \"00\"}", 409,
-          ERROR("refused: not 00"));
-    CALLS(port, "POST", BASE "/cluster/members", NULL, "{\"rpc-address\": \"other:9091\"}", 409,
-          ERROR("it belongs to another cluster"));
+    kap_buf_addf(text,
+                 "{\"api-address\":\"127.0.0.1:9092\",\"fingerprint\":\"%.*s\",\"gossip-address\":\"%.*s\","
+                 "\"id\":\"%s\",\"roles\":\"worker\",\"rpc-address\":\"127.0.0.1:%d\",\"status\":\"alive\"}",
+                 KAP_STR_ARG(m->fingerprint), KAP_STR_ARG(m->gossip_address), member.identity.server_id,
+                 kap_cluster_get_rpc_port(api.cluster));
+}
+
+TEST(a_single_server_shows_a_cluster_of_one)
+{
+    KAP_AUTO_BUF struct kap_buf want = { 0 };
+    kap_buf_addf(&want,
+                 "{\"cluster-id\":\"%s\",\"link\":{\"href\":\"/kapacitor/v1/cluster\",\"rel\":\"self\"},"
+                 "\"local-member-id\":\"%s\",\"members\":[",
+                 member.identity.cluster_id, member.identity.server_id);
+    kap_cluster_each_member(api.cluster, describe_member, &want);
+    kap_buf_adds(&want, "],\"observers\":[],\"state\":\"uninitialized\"}");
+    check_json("GET", BASE "/cluster", NULL, 200, NULL, want.p);
+}
+
+TEST(a_member_is_added_and_removed)
+{
+    static struct test_member other;
+    start_member(&other, "other", &test_clock);
+    const int rpc_port = kap_cluster_get_rpc_port(other.api.cluster);
+    KAP_AUTO_FREE char *body = kap_asprintf("{\"rpc-address\": \"127.0.0.1:%d\"}", rpc_port);
+    KAP_AUTO_FREE char *wrong_key = kap_asprintf(
+        "{\"rpc-address\": \"127.0.0.1:%d\", \"fingerprint\": \"0000-0000-0000-0000\"}", rpc_port);
+    KAP_AUTO_FREE char *path = kap_asprintf(BASE "/cluster/members/%s", other.identity.server_id);
     CALLS(port, "POST", BASE "/cluster/members", NULL, "{}", 400, NULL);
-    CALLS(port, "DELETE", BASE "/cluster/members/m1", NULL, NULL, 204, "");
-    CALLS(port, "DELETE", BASE "/cluster/members/m9", NULL, NULL, 404, ERROR("no member m9"));
+    CALLS(port, "POST", BASE "/cluster/members", NULL, wrong_key, 409, NULL);
+    CALLS(port, "POST", BASE "/cluster/members", NULL, body, 200, NULL);
+    check_json("GET", BASE "/cluster", NULL, 200, "state", "\"initialized\"");
+    CALLS(port, "DELETE", path, NULL, NULL, 204, "");
+    assert_true(kap_cluster_has_removed(api.cluster, kap_str(other.identity.server_id)));
+    CALLS(port, "DELETE", BASE "/cluster/members/m9", NULL, NULL, 404,
+          ERROR("no member has the ID 'm9'; 'member list' shows the members"));
+    stop_member(&other);
 }
 
 TEST(the_figures_have_the_members_that_telegraf_reads)

@@ -1,5 +1,5 @@
 /* What `kapacitor-ctl status` says of tasks and their data, on a clock that the test moves. */
-#include "test.h"
+#include "api/member.h"
 
 #include "api/v1/problems.h"
 #include "base/duration.h"
@@ -17,22 +17,34 @@ static int64_t now(void *ctx)
 }
 static const struct kap_clock test_clock = { .wall_ns = now, .mono_ns = now };
 
-static void no_problems(void *ctx, bool own, void (*fn)(void *fn_ctx, const char *text, bool may_pass), void *fn_ctx)
-{
-}
-static const struct kap_cluster_service cluster = { .problems = no_problems };
+static struct test_member member;
 static const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
 static const struct kap_services services = { .clock = &test_clock };
 static struct kap_definitions *definitions;
 static struct kap_api api;
 
+static int start_all(void **cmocka_state)
+{
+    kap_log_set_level(KAP_LOG_OFF);
+    assert_int_equal(make_test_dir(cmocka_state), 0);
+    start_member(&member, "member", &kap_clock_system);
+    return 0;
+}
+
+static int stop_all(void **cmocka_state)
+{
+    stop_member(&member);
+    return drop_test_dir(cmocka_state);
+}
+
 static int start(void **cmocka_state)
 {
     struct kap_error err;
-    kap_log_set_level(KAP_LOG_OFF);
     now_ns = 1500000000 * KAP_S;
     definitions = kap_definitions_memory();
-    api = (struct kap_api){ .clock = &test_clock, .cluster = &cluster, .started_ns = now_ns };
+    api = member.api;
+    api.clock = &test_clock;
+    api.started_ns = now_ns;
     const struct kap_engine_options engine = { .workers = 1, .services = &services, .clock = &test_clock };
     OK(kap_engine_new(&engine, &api.engine, &err), &err);
     const struct kap_tasks_options tasks = {
@@ -145,5 +157,5 @@ TEST_WITH(a_node_that_always_fails, start, stop)
 
 int main(void)
 {
-    return run_all_tests(NULL, NULL);
+    return run_all_tests(start_all, stop_all);
 }

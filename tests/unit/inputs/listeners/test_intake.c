@@ -32,11 +32,10 @@ static enum kap_status send_lines(void *ctx, const struct kap_write *w, bool may
 static enum kap_status write_lines(struct cluster *c, const char *lines, size_t *n)
 {
     struct kap_error err;
-    const struct kap_forwarding_service service = { .ctx = c, .has_members = has_members, .send_lines = send_lines };
     const struct kap_write w = {
         .db = KAP_STR("db"), .rp = KAP_STR("autogen"), .precision = KAP_STR("n"), .body = kap_str(lines)
     };
-    return kap_intake_write(&(struct kap_point_intake){ engine, &service }, &w, n, &err);
+    return kap_intake_write(&(struct kap_point_intake){ engine, c, has_members, send_lines }, &w, n, &err);
 }
 
 static int64_t points_in_engine(void)

@@ -1,4 +1,4 @@
-#include "server/certificates.h"
+#include "config/certificates.h"
 
 #include "base/mem.h"
 #include "config/tls.h"
@@ -25,16 +25,16 @@ static int64_t read_expiry(const char *path, bool is_chain)
     return expires_s;
 }
 
-static struct kap_api_certificate describe(const struct kap_certificates *c, enum kap_certificate_use use)
+static struct kap_certificate_expiry describe(const struct kap_certificates *c, enum kap_certificate_use use)
 {
     const struct kap_config_http *http = kap_config_section(c->config, "http");
     const struct kap_config_rpc *rpc = kap_config_section(c->config, "rpc");
-    const struct kap_api_certificate all[KAP_CERTIFICATE_USES] = {
+    const struct kap_certificate_expiry all[KAP_CERTIFICATE_USES] = {
         [KAP_CERTIFICATE_HTTPS] = { "http.https-certificate", http->https_enabled ? http->https_certificate.p : NULL },
         [KAP_CERTIFICATE_RPC] = { "rpc.tls-cert", rpc->tls_cert.n ? rpc->tls_cert.p : NULL },
         [KAP_CERTIFICATE_RPC_CA] = { "rpc.tls-ca", rpc->tls_ca.n ? rpc->tls_ca.p : NULL },
     };
-    return (struct kap_api_certificate){ all[use].key, all[use].file, c->expires_s[use] };
+    return (struct kap_certificate_expiry){ all[use].key, all[use].file, c->expires_s[use] };
 }
 
 void kap_certificates_note(struct kap_certificates *c, enum kap_certificate_use use)
@@ -44,7 +44,7 @@ void kap_certificates_note(struct kap_certificates *c, enum kap_certificate_use 
 }
 
 struct walk {
-    void (*fn)(void *ctx, const struct kap_api_certificate *c);
+    void (*fn)(void *ctx, const struct kap_certificate_expiry *c);
     void *ctx;
     struct kap_buf seen; /* "KEY FILE\n", as elements of a section may share a file */
 };
@@ -53,19 +53,19 @@ static void add_client(void *ctx, const char *section, const char *file)
 {
     struct walk *w = ctx;
     KAP_AUTO_FREE char *key = kap_asprintf("%s.ssl-cert", section), *line = kap_asprintf("\n%s %s\n", key, file);
-    const struct kap_api_certificate c = { key, file, read_expiry(file, true) };
+    const struct kap_certificate_expiry c = { key, file, read_expiry(file, true) };
     if (!c.expires_s || (w->seen.n && strstr(w->seen.p, line)))
         return;
     kap_buf_adds(&w->seen, line);
     w->fn(w->ctx, &c);
 }
 
-void kap_certificates_each(void *certificates, void (*fn)(void *ctx, const struct kap_api_certificate *c), void *ctx)
+void kap_certificates_each(const struct kap_certificates *all,
+                           void (*fn)(void *ctx, const struct kap_certificate_expiry *c), void *ctx)
 {
-    const struct kap_certificates *all = certificates;
     struct walk w = { .fn = fn, .ctx = ctx };
     for (int use = 0; use < KAP_CERTIFICATE_USES; use++) {
-        const struct kap_api_certificate c = describe(all, (enum kap_certificate_use)use);
+        const struct kap_certificate_expiry c = describe(all, (enum kap_certificate_use)use);
         if (c.expires_s)
             fn(ctx, &c);
     }
@@ -73,7 +73,7 @@ void kap_certificates_each(void *certificates, void (*fn)(void *ctx, const struc
     kap_buf_done(&w.seen);
 }
 
-static void write_stat(void *ctx, const struct kap_api_certificate *c)
+static void write_stat(void *ctx, const struct kap_certificate_expiry *c)
 {
     kap_stat_begin(ctx, "kapacitor_certificate", (const char *const[]){ "key", c->key, "file", c->file, NULL });
     kap_stat(ctx, KAP_STAT_GAUGE, "expiry_time_seconds", c->expires_s);

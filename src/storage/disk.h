@@ -1,11 +1,13 @@
 /* Watches the file system of data_dir. While nothing can be written there, points and alerts are kept in memory.
  * This is reported in the log (at once, then every ten minutes, and when it is over), in `kapacitor-ctl status` and
  * in the statistics. Threads: new, close and free on the loop's thread; the rest from any. */
-#ifndef KAP_SERVER_DISK_H
-#define KAP_SERVER_DISK_H
+#ifndef KAP_STORAGE_DISK_H
+#define KAP_STORAGE_DISK_H
 
-#include "api/v1/api.h"
+#include "base/buf.h"
+#include "base/clock.h"
 #include "base/loop.h"
+#include "base/stats.h"
 
 struct kap_disk;
 
@@ -22,8 +24,8 @@ struct kap_disk *kap_disk_new(const struct kap_disk_options *options);
 void kap_disk_close(struct kap_disk *d); /* the timer; NULL is fine */
 void kap_disk_free(struct kap_disk *d);  /* after the loop has drained; NULL is fine */
 
-/* For struct kap_api: appends what is wrong; false: nothing is. */
-bool kap_disk_problem(void *disk, struct kap_buf *ret);
+/* Appends what is wrong; false: nothing is. */
+bool kap_disk_problem(const struct kap_disk *d, struct kap_buf *ret);
 void kap_disk_stats(const struct kap_disk *d, struct kap_stat_writer *w);
 
 #endif

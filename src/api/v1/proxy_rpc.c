@@ -1,4 +1,4 @@
-#include "server/proxy.h"
+#include "api/v1/proxy_rpc.h"
 
 #include "api/v1/ask.h"
 #include "api/v1/peer_call.h"
@@ -186,10 +186,9 @@ static enum kap_status end_call(struct kap_asking *asking, const char *member, s
     return has_http ? KAP_OK : kap_fail(err, KAP_EIO, "member %s did not answer the request", member);
 }
 
-static enum kap_status call_member(void *ctx, const char *member, struct kap_request *rq, struct kap_api_answer *ret,
-                                   struct kap_error *err)
+enum kap_status kap_proxy_call_member(struct kap_proxy *p, const char *member, struct kap_request *rq,
+                                      struct kap_api_answer *ret, struct kap_error *err)
 {
-    struct kap_proxy *p = ctx;
     const char *accept = kap_request_header(rq, "Accept");
     const struct kap_peer_call call = { kap_str(kap_request_method(rq)), kap_str(kap_request_target(rq)),
                                         kap_request_body(rq), kap_str(accept ? accept : "") };
@@ -200,34 +199,14 @@ static enum kap_status call_member(void *ctx, const char *member, struct kap_req
     return st;
 }
 
-static enum kap_status ask_member(void *ctx, const char *member, struct kap_str target, struct kap_str body,
-                                  struct kap_api_answer *ret, struct kap_error *err)
-{
-    const struct kap_peer_call call = { kap_str(body.n ? "POST" : "GET"), target, body };
-    return end_call(begin_call(ctx, member, &call, NULL), member, NULL, ret, err);
-}
-
-static size_t list_others(void *ctx, kap_uuid *ret, size_t max)
-{
-    struct kap_proxy *p = ctx;
-    struct kap_peer peers[KAP_MEMBERS_MAX];
-    kap_peers_meet(p->peers);
-    const size_t npeers = kap_peers_list(p->peers, peers, KAP_COUNT(peers));
-    size_t n = 0;
-    for (size_t i = 0; i < npeers && n < max; i++)
-        if (peers[i].lives && peers[i].linked)
-            memcpy(ret[n++], peers[i].id, sizeof ret[0]);
-    return n;
-}
-
-static void ask_all(void *ctx, const struct kap_peer_call *call, struct kap_member_answers *ret)
+void kap_proxy_ask_members(struct kap_proxy *p, const struct kap_peer_call *call, struct kap_member_answers *ret)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
     struct kap_asking *askings[KAP_MEMBERS_MAX];
-    const size_t n = list_others(ctx, members, KAP_MEMBERS_MAX);
+    const size_t n = kap_peers_list_reachable(p->peers, members, KAP_MEMBERS_MAX);
     *ret = (struct kap_member_answers){ KAP_ARRAY(struct kap_member_answer, n + 1), n };
     for (size_t i = 0; i < n; i++)
-        askings[i] = begin_call(ctx, members[i], call, NULL);
+        askings[i] = begin_call(p, members[i], call, NULL);
     for (size_t i = 0; i < n; i++) {
         struct kap_api_answer a = { 0 };
         (void)end_call(askings[i], members[i], NULL, &a, &ret->v[i].err);
@@ -237,30 +216,17 @@ static void ask_all(void *ctx, const struct kap_peer_call *call, struct kap_memb
     }
 }
 
-static bool who_runs(void *ctx, struct kap_str task, kap_uuid ret_member)
+bool kap_proxy_find_replica(struct kap_proxy *p, struct kap_str task, kap_uuid ret_member)
 {
-    struct kap_proxy *p = ctx;
     const int64_t run_ns = kap_tasks_enabled_run(p->tasks, task);
     kap_peers_meet(p->peers);
     return run_ns != 0 && kap_handover_who_runs(p->handover, task, run_ns, ret_member);
 }
 
-static size_t list_elsewhere(void *ctx, struct kap_arena *arena, struct kap_str **ret)
+size_t kap_proxy_list_remote_tasks(struct kap_proxy *p, struct kap_arena *arena, struct kap_str **ret)
 {
-    struct kap_proxy *p = ctx;
     kap_peers_meet(p->peers);
     return kap_handover_elsewhere(p->handover, arena, ret);
-}
-
-void kap_proxy_api(struct kap_proxy *p, struct kap_api_peers *ret)
-{
-    *ret = (struct kap_api_peers){ .ctx = p,
-                                   .runs = who_runs,
-                                   .elsewhere = list_elsewhere,
-                                   .others = list_others,
-                                   .call = call_member,
-                                   .ask = ask_member,
-                                   .ask_all = ask_all };
 }
 
 /* --- the side that answers --- */
@@ -387,7 +353,7 @@ struct kap_proxy *kap_proxy_new(struct kap_peers *peers, struct kap_handover *ha
     struct kap_proxy *p = KAP_NEW(struct kap_proxy);
     p->peers = peers;
     p->handover = handover;
-    kap_mutex_init(&p->lock, "server/proxy");
+    kap_mutex_init(&p->lock, "api/v1/proxy_rpc");
     pthread_cond_init(&p->fewer, NULL);
     kap_peers_serve(peers, KAP__RPC__PEER_CALL__KIND__HTTP, on_http, p);
     kap_peers_serve(peers, KAP__RPC__PEER_CALL__KIND__HTTP_PIECE, on_piece, p);

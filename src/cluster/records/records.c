@@ -4,11 +4,9 @@
  *     DIGEST    the sender, the number of its run, the beginning of a range  ->  the end of the range, a digest
  *     FETCH     a range, which journal, a position                           ->  whether it is the last page, a position, a page
  */
-#include "server/history/records.h"
+#include "cluster/records/records.h"
 
-#include "api/v1/api.h"
 #include "base/data/binary.h"
-#include "server/history/routes.h"
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/log.h"
@@ -16,8 +14,11 @@
 #include "base/random.h"
 #include "base/timer.h"
 #include "base/uuid.h"
+#include "cluster/membership/peers.h"
+#include "net/rpc/wire.h"
 
-#define PATH "/cluster/records"
+#define TARGET "/kapacitor/v1/cluster/records"
+#define CALL_NS (10 * KAP_S)
 #define ROUND_NS KAP_S
 #define ALONE_NS (5 * KAP_S) /* between the rounds of a server without others, which only delete old files */
 #define RETRY_NS (3 * KAP_S)
@@ -53,6 +54,7 @@ struct arrival { /* a page, or else the run of a member */
 
 struct kap_records {
     struct kap_records_options opts;
+    struct kap_peers *peers;
     uint64_t run;
     struct kap_journal_position first[KAP_RECORD_KINDS]; /* the ends of the journals at the start */
     struct member *members;                              /* all that were seen; the timer's */
@@ -114,7 +116,7 @@ static struct member *member_of(struct kap_records *r, const char *id)
 static size_t find_members(struct kap_records *r)
 {
     kap_uuid ids[KAP_MEMBERS_MAX];
-    const size_t n = r->opts.peers->others(r->opts.peers->ctx, ids, KAP_MEMBERS_MAX);
+    const size_t n = kap_peers_list_reachable(r->peers, ids, KAP_MEMBERS_MAX);
     bool one_has_left = false;
     for (size_t i = 0; i < n; i++)
         (void)member_of(r, ids[i]);
@@ -142,21 +144,39 @@ static void begin_message(struct kap_buf *b, enum message type, enum kap_record_
     kap_buf_addc(b, (char)kind);
 }
 
+/* Returns the HTTP status of the response; 0: there is none. */
+static int post_message(struct kap_records *r, const char *member, struct kap_str message, struct kap_buf *ret,
+                        struct kap_error *err)
+{
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    Kap__Rpc__HttpCall http = KAP__RPC__HTTP_CALL__INIT;
+    Kap__Rpc__PeerAnswer *answer;
+    call.kind = KAP__RPC__PEER_CALL__KIND__HTTP;
+    call.http = &http;
+    http.method = kap_pb(KAP_STR("POST"));
+    http.target = kap_pb(KAP_STR(TARGET));
+    http.body = kap_pb(message);
+    if (kap_peers_call(r->peers, member, &call, CALL_NS, &answer, err) != KAP_OK)
+        return 0;
+    const int status = answer->http ? (int)answer->http->status : 0;
+    if (answer->http)
+        kap_buf_add(ret, kap_pb_str(answer->http->body));
+    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    return status;
+}
+
 /* False: it has failed, or was not made. A member of an earlier version answers 404. */
 static bool call(struct kap_records *r, struct member *m, const struct kap_buf *message, struct kap_buf *ret)
 {
-    struct kap_api_answer answer = { 0 };
     struct kap_error err = { 0 };
     if (now(r) < m->retry_ns || (r->stop_ns && now(r) > r->stop_ns + STOP_NS))
         return false;
-    const enum kap_status st = r->opts.peers->ask(r->opts.peers->ctx, m->id, KAP_STR(KAP_HTTP_BASE PATH),
-                                                  kap_buf_str(message), &answer, &err);
-    *ret = answer.body;
-    if (st == KAP_OK && answer.status == 200)
+    const int status = post_message(r, m->id, kap_buf_str(message), ret, &err);
+    if (status == 200)
         return true;
     kap_log(KAP_LOG_DEBUG, "records", "cannot exchange the audit and the history with a member",
-            kap_kv_s("member", m->id), kap_kv_i("status", answer.status), kap_kv_s("err", err.msg));
-    m->retry_ns = now(r) + (st == KAP_OK && answer.status != 404 ? ROUND_NS : RETRY_NS);
+            kap_kv_s("member", m->id), kap_kv_i("status", status), kap_kv_s("err", err.msg));
+    m->retry_ns = now(r) + (status != 0 && status != 404 ? ROUND_NS : RETRY_NS);
     return false;
 }
 
@@ -411,29 +431,19 @@ static int answer_fetch(const struct kap_record_set *set, struct kap_reader *in,
     return 200;
 }
 
-static void answer(void *ctx, struct kap_request *rq)
+int kap_records_answer_message(struct kap_records *r, struct kap_str message, struct kap_buf *out)
 {
-    struct kap_records *r = ((const struct kap_api *)ctx)->records;
-    struct kap_reader in = { .in = kap_request_body(rq) };
-    if (!kap_request_is_inner(rq) || !r) {
-        kap_reply_error(rq, 403, "only members of the cluster exchange records");
-        return;
-    }
+    struct kap_reader in = { .in = message };
     const uint8_t type = kap_get_byte(&in, "type"), kind = kap_get_byte(&in, "kind");
-    int status = 400;
-    if (kind < KAP_RECORD_KINDS && type == PAGE)
-        status = take_page(r, kind, in.in) ? 200 : 503;
-    else if (kind < KAP_RECORD_KINDS && type == DIGEST)
-        status = answer_digest(r, &r->opts.sets[kind], &in, kap_request_out(rq));
-    else if (kind < KAP_RECORD_KINDS && type == FETCH)
-        status = answer_fetch(&r->opts.sets[kind], &in, kap_request_out(rq));
-    kap_reply_body(rq, status, "application/octet-stream");
+    if (kind >= KAP_RECORD_KINDS)
+        return 400;
+    switch (type) {
+    case PAGE: return take_page(r, kind, in.in) ? 200 : 503;
+    case DIGEST: return answer_digest(r, &r->opts.sets[kind], &in, out);
+    case FETCH: return answer_fetch(&r->opts.sets[kind], &in, out);
+    default: return 400;
+    }
 }
-
-const struct kap_route kap_routes_records[] = {
-    { "POST", PATH, answer, 0, 1 << 20 },
-    { 0 },
-};
 
 /* --- life --- */
 
@@ -450,8 +460,9 @@ struct kap_records *kap_records_new(const struct kap_records_options *options)
     return r;
 }
 
-void kap_records_start(struct kap_records *r)
+void kap_records_start(struct kap_records *r, struct kap_peers *peers)
 {
+    r->peers = peers;
     kap_timer_start(&r->timer, "records", run_round, r, 0);
 }
 

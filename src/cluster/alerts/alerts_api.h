@@ -1,0 +1,37 @@
+/* Commands for the alert table, and the pending and failed deliveries of this member. Threads: any but the loop's. */
+#ifndef KAP_CLUSTER_ALERTS_ALERTS_API_H
+#define KAP_CLUSTER_ALERTS_ALERTS_API_H
+
+#include "alerts/notify/dispatch.h"
+
+struct kap_alerts;
+struct kap_history_query; /* history/entries.h */
+struct kap_json;          /* base/json.h */
+
+/* Passes a command (alerts/state/table.h) that does not come from a node to the leader. */
+void kap_alerts_send_command(struct kap_alerts *a, struct kap_str command);
+/* Waits until the leader has executed the commands. False: it has not within five seconds, and will do so later. */
+bool kap_alerts_await_commands(struct kap_alerts *a);
+
+/* A handler that has deliveries to make and makes none. Borrowed for the call. */
+struct kap_stuck_handler {
+    struct kap_str topic, handler;
+    size_t waiting;
+    int64_t for_ns;
+    const char *error; /* of the latest attempt; "" */
+};
+
+/* Includes handlers that have waited only for a moment. */
+void kap_alerts_each_stuck_handler(struct kap_alerts *a, void (*fn)(void *ctx, const struct kap_stuck_handler *s),
+                                   void *ctx);
+/* Writes an array of the first `most` pending deliveries that match. Returns the number of matches. */
+size_t kap_alerts_write_pending(struct kap_alerts *a, const struct kap_history_query *q, size_t most,
+                                struct kap_json *j);
+
+void kap_alerts_write_dead_letters(struct kap_alerts *a, struct kap_json *j); /* an array, the oldest first */
+size_t kap_alerts_count_dead_letters(struct kap_alerts *a);
+/* KAP_ENOTFOUND: there is no such letter. KAP_ESTATE: it is being replayed, or the server stops. */
+enum kap_status kap_alerts_replay_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err);
+enum kap_status kap_alerts_drop_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err);
+
+#endif
