@@ -299,6 +299,7 @@ class Endpoints(Alerts):
         wait_for('the client shows it', lambda: 'answered 503' in self.member.client('kapacitor', 'deliveries')[1])
         one, = self.member.get('/alerts/deliveries')['deliveries']
         self.assertEqual((one['topic'], one['handler'], one['event'], one['level']), ('ud', 'post', 'a', 'CRITICAL'))
+        self.assertEqual(one['kind'], 'post')
         self.assertGreaterEqual(one['attempts'], 1)
         sink.status = 200
         wait_for('it is delivered', lambda: seen(sink) == [('a', 'CRITICAL')])

@@ -119,6 +119,7 @@ enum kap_delivery_state {
 };
 struct kap_delivery_info { /* strings are borrowed for the call */
     struct kap_str topic, handler, event;
+    struct kap_str kind; /* of the handler; "": it is not defined */
     enum kap_delivery_state state;
     enum kap_level level;
     int64_t time_ns;   /* of the event's data */

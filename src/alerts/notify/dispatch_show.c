@@ -10,6 +10,7 @@
 
 struct listing {
     size_t most, n;
+    struct kap_str kind; /* of the handler whose queues are being listed */
     void (*fn)(void *ctx, const struct kap_delivery_info *i);
     void *ctx;
 };
@@ -24,7 +25,9 @@ static void list_queue(const struct kap_dispatch *d, const struct lane *l, const
                        struct listing *ls)
 {
     const struct failure *f = q->failure;
-    struct kap_delivery_info i = { .topic = kap_str(l->topic), .handler = kap_str(l->handler), .event = event };
+    struct kap_delivery_info i = {
+        .topic = kap_str(l->topic), .handler = kap_str(l->handler), .event = event, .kind = ls->kind
+    };
     if (f && !(q->first && dispatch_has_failed(f, q->first)) && dispatch_now(d) - f->at_ns < TAKEN_OVER_NS) {
         i.state = KAP_DELIVERY_RETRYING;
         i.level = f->level;
@@ -58,6 +61,11 @@ size_t kap_dispatch_each(struct kap_dispatch *d, size_t most, void (*fn)(void *c
     struct kap_str event;
     while (kap_map_next(d->lanes, &i, NULL, &lane)) {
         const struct lane *l = lane;
+        if (kap_map_len(l->queues) == 0)
+            continue;
+        struct kap_handler *h = kap_topics_handler(d->opts.topics, kap_str(l->topic), kap_str(l->handler));
+        ls.kind = kap_str(h ? h->type->kind : "");
+        kap_handler_unref(h);
         for (size_t k = 0; kap_map_next(l->queues, &k, &event, &queue);)
             list_queue(d, l, queue, event, &ls);
     }

@@ -34,7 +34,70 @@ static void write_last(struct kap_json *j, const struct kap_attempt_result *l)
         kap_json_member_str(j, "error", l->error);
 }
 
+/* Opens the object of a delivery, with the members that pending and ended ones have in common. */
+static void begin_delivery(struct kap_json *j, const struct kap_recorded_delivery *d, struct kap_str state)
+{
+    kap_json_object(j);
+    kap_json_member_str(j, "topic", d->topic);
+    kap_json_member_str(j, "handler", d->handler);
+    kap_json_member_str(j, "kind", d->kind);
+    kap_json_member_str(j, "event", d->event);
+    kap_json_member_cstr(j, "level", kap_level_name(d->level));
+    kap_json_member_time(j, "time", d->time_ns);
+    kap_json_member_time(j, "since", d->since_ns);
+    kap_json_member_str(j, "state", state);
+    kap_json_member_u64(j, "attempts", d->attempts);
+}
+
 /* --- deliveries under way: as stock clients know them --- */
+
+enum { LOOKED_AT = 100000 }; /* deliveries that are checked if there is a filter; the dispatcher is blocked meanwhile */
+
+struct under_way {
+    const struct kap_history_query *q;
+    struct kap_json *j;
+    size_t most, n;
+};
+
+static bool fits(struct kap_str wanted, struct kap_str text)
+{
+    return wanted.n == 0 || kap_str_eq(wanted, text);
+}
+
+static void write_pending(void *ctx, const struct kap_delivery_info *i)
+{
+    static const char *const states[] = {
+        [KAP_DELIVERY_WAITING] = "waiting", [KAP_DELIVERY_RUNNING] = "running", [KAP_DELIVERY_RETRYING] = "retrying"
+    };
+    struct under_way *w = ctx;
+    struct kap_json *j = w->j;
+    if (!fits(w->q->topic, i->topic) || !fits(w->q->handler, i->handler) || !fits(w->q->event, i->event) ||
+        w->n++ >= w->most)
+        return;
+    const struct kap_recorded_delivery d = { .topic = i->topic,
+                                             .handler = i->handler,
+                                             .kind = i->kind,
+                                             .event = i->event,
+                                             .level = i->level,
+                                             .time_ns = i->time_ns,
+                                             .since_ns = i->since_ns,
+                                             .attempts = i->failed };
+    begin_delivery(j, &d, kap_str(states[i->state]));
+    kap_json_member_str(j, "error", kap_str(i->error));
+    kap_json_object_end(j);
+}
+
+/* Writes an array of the first `most` deliveries that match. Returns the number of matches. */
+static size_t write_pending_list(struct kap_alerts *a, const struct kap_history_query *q, size_t most,
+                                 struct kap_json *j)
+{
+    const bool all = !q->topic.n && !q->handler.n && !q->event.n;
+    struct under_way w = { .q = q, .j = j, .most = most };
+    kap_json_array(j);
+    const size_t n = kap_alerts_each_pending(a, all ? most : LOOKED_AT, write_pending, &w);
+    kap_json_array_end(j);
+    return all ? n : w.n;
+}
 
 static void list_under_way(const struct kap_api *api, struct kap_request *rq)
 {
@@ -44,7 +107,7 @@ static void list_under_way(const struct kap_api *api, struct kap_request *rq)
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
     kap_json_key(&j, "deliveries");
-    (void)kap_alerts_write_pending(api->alerts, &all, SHOWN_MAX, &j);
+    (void)write_pending_list(api->alerts, &all, SHOWN_MAX, &j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
     kap_proxy_append_lists(api, rq);
@@ -92,7 +155,7 @@ static json_int_t take_letter(const struct listing *l, const struct kap_recorded
     return 0;
 }
 
-static bool take(void *ctx, const struct kap_recorded_delivery *d)
+static bool write_ended(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct listing *l = ctx;
     struct kap_json *j = &l->j;
@@ -100,17 +163,8 @@ static bool take(void *ctx, const struct kap_recorded_delivery *d)
     if ((l->result.n && !kap_str_eq(l->result, state)) || l->n++ >= l->most)
         return true;
     const json_int_t letter = d->sent || d->member.n ? 0 : take_letter(l, d);
-    kap_json_object(j);
-    kap_json_member_str(j, "topic", d->topic);
-    kap_json_member_str(j, "handler", d->handler);
-    kap_json_member_str(j, "kind", d->kind);
-    kap_json_member_str(j, "event", d->event);
-    kap_json_member_str(j, "level", kap_str(kap_level_name(d->level)));
+    begin_delivery(j, d, state);
     kap_json_member_str(j, "message", d->message);
-    kap_json_member_time(j, "time", d->time_ns);
-    kap_json_member_time(j, "since", d->since_ns);
-    kap_json_member_str(j, "state", state);
-    kap_json_member_u64(j, "attempts", d->attempts);
     kap_json_member_time(j, "ended", d->last.at_ns);
     write_last(j, &d->last);
     kap_json_member_str(j, "member", d->member.n ? d->member : kap_str(l->self));
@@ -138,7 +192,7 @@ static void add_under_way(const struct kap_api *api, const struct kap_history_qu
     json_t *v;
     size_t i;
     kap_json_tree_init(&j, &tree);
-    const size_t n = kap_alerts_write_pending(api->alerts, q, l->most, &j);
+    const size_t n = write_pending_list(api->alerts, q, l->most, &j);
     json_t *all = kap_json_tree_done(&j);
     json_array_foreach(all, i, v) json_object_set_new(v, "member", json_string(l->self));
     json_array_extend(all, json_object_get(answer, "deliveries"));
@@ -183,7 +237,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     kap_json_link(&l.j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
     kap_json_key(&l.j, "deliveries");
     kap_json_array(&l.j);
-    kap_history_read(api->history, &q, &l, NULL, take);
+    kap_history_read(api->history, &q, &l, NULL, write_ended);
     kap_json_array_end(&l.j);
     kap_json_member_u64(&l.j, "total", l.n);
     kap_json_object_end(&l.j);

@@ -6,53 +6,10 @@
 
 /* --- pending deliveries, for the API --- */
 
-enum { LOOKED_AT = 100000 }; /* deliveries that are checked if there is a filter; the dispatcher is blocked meanwhile */
-
-struct under_way {
-    const struct kap_history_query *q;
-    struct kap_json *j;
-    size_t most, n;
-};
-
-static bool fits(struct kap_str wanted, struct kap_str text)
+size_t kap_alerts_each_pending(struct kap_alerts *a, size_t most,
+                               void (*fn)(void *ctx, const struct kap_delivery_info *i), void *ctx)
 {
-    return wanted.n == 0 || kap_str_eq(wanted, text);
-}
-
-static void write_delivery(void *ctx, const struct kap_delivery_info *i)
-{
-    static const char *const states[] = {
-        [KAP_DELIVERY_WAITING] = "waiting", [KAP_DELIVERY_RUNNING] = "running", [KAP_DELIVERY_RETRYING] = "retrying"
-    };
-    struct under_way *w = ctx;
-    struct kap_json *j = w->j;
-    if (!fits(w->q->topic, i->topic) || !fits(w->q->handler, i->handler) || !fits(w->q->event, i->event) ||
-        w->n++ >= w->most)
-        return;
-    kap_json_object(j);
-    kap_json_member_str(j, "topic", i->topic);
-    kap_json_member_str(j, "handler", i->handler);
-    kap_json_member_str(j, "event", i->event);
-    kap_json_member_str(j, "level", kap_str(kap_level_name(i->level)));
-    kap_json_member_time(j, "time", i->time_ns);
-    kap_json_member_str(j, "state", kap_str(states[i->state]));
-    kap_json_member_time(j, "since", i->since_ns);
-    kap_json_member_i64(j, "attempts", i->failed);
-    kap_json_member_str(j, "error", kap_str(i->error));
-    kap_json_object_end(j);
-}
-
-size_t kap_alerts_write_pending(struct kap_alerts *a, const struct kap_history_query *q, size_t most,
-                                struct kap_json *j)
-{
-    const bool all = !q->topic.n && !q->handler.n && !q->event.n;
-    struct under_way w = { .q = q, .j = j, .most = most };
-    size_t n = 0;
-    kap_json_array(j);
-    if (a->dispatch)
-        n = kap_dispatch_each(a->dispatch, all ? most : LOOKED_AT, write_delivery, &w);
-    kap_json_array_end(j);
-    return all ? n : w.n;
+    return kap_dispatch_each(a->dispatch, most, fn, ctx);
 }
 
 /* --- dead letters, for the API --- */

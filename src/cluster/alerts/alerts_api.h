@@ -5,8 +5,7 @@
 #include "alerts/notify/dispatch.h"
 
 struct kap_alerts;
-struct kap_history_query; /* history/entries.h */
-struct kap_json;          /* base/json.h */
+struct kap_json; /* base/json.h */
 
 /* Passes a command (alerts/state/table.h) that does not come from a node to the leader. */
 void kap_alerts_send_command(struct kap_alerts *a, struct kap_str command);
@@ -24,9 +23,9 @@ struct kap_stuck_handler {
 /* Includes handlers that have waited only for a moment. */
 void kap_alerts_each_stuck_handler(struct kap_alerts *a, void (*fn)(void *ctx, const struct kap_stuck_handler *s),
                                    void *ctx);
-/* Writes an array of the first `most` pending deliveries that match. Returns the number of matches. */
-size_t kap_alerts_write_pending(struct kap_alerts *a, const struct kap_history_query *q, size_t most,
-                                struct kap_json *j);
+/* Calls fn with the first `most` pending deliveries, while the dispatcher is blocked. Returns the number of all. */
+size_t kap_alerts_each_pending(struct kap_alerts *a, size_t most,
+                               void (*fn)(void *ctx, const struct kap_delivery_info *i), void *ctx);
 
 void kap_alerts_write_dead_letters(struct kap_alerts *a, struct kap_json *j); /* an array, the oldest first */
 size_t kap_alerts_count_dead_letters(struct kap_alerts *a);

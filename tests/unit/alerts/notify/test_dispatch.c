@@ -411,6 +411,7 @@ static void add_delivery(void *ctx, const struct kap_delivery_info *i)
 {
     static const char *const states[] = { "waiting", "running", "retrying" };
     assert_true(i->since_ns > 0);
+    STR_EQ(i->kind, "http");
     kap_buf_addf(ctx, "%.*s %s %d%s\n", KAP_STR_ARG(i->event), states[i->state], i->failed > 0,
                  strstr(i->error, "answered 500") ? " 500" : i->error);
 }
