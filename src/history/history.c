@@ -1,3 +1,6 @@
+/* Records the history in journals. Each member records the changes of levels itself, and gets the deliveries of the
+ * others as copies (cluster/records/records.h). Lists of deliveries ask each reachable member for its own, and use
+ * the copies for the rest. */
 #include "history/history.h"
 
 #include "history/alert_counts.h"

@@ -1,3 +1,5 @@
+/* Repairs databases. Their rows have checksums. A damaged database is read page by page without SQLite, into a new
+ * one. */
 #include "storage/db_repair.h"
 
 #include "base/buf.h"

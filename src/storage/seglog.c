@@ -1,3 +1,5 @@
+/* The segmented log. Each of its users has its own format. The input log ends a segment at the first damage. A
+ * journal takes records in any order of time, and continues behind damage. A queue deletes what was sent. */
 #include "storage/seglog.h"
 
 #include "base/files.h"

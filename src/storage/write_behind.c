@@ -1,3 +1,4 @@
+/* The write-ahead log in front of the outbox. Operations that are due in the same millisecond are synced together. */
 #include "storage/write_behind.h"
 
 #include "base/duration.h"

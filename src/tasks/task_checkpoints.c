@@ -1,4 +1,9 @@
-/* Keeping the state of running tasks over restarts and reloads. */
+/* Keeping the state of running tasks over restarts and reloads.
+ *
+ * A task is saved if its state has changed, also at a reload. With task-redundancy each stream task is saved, so the
+ * age of a copy shows whether it is outdated. A task that has taken or recovered a state is saved at once. While a
+ * script changes, the task's input is held (kap_engine_hold_after). Deleting a task discards its state; that of a
+ * disabled one is kept for a minute (parked.c). */
 #include "tasks/internal.h"
 
 #include "base/duration.h"

@@ -4,7 +4,10 @@
  *
  * They are a part of the task's definition, so every member has them: "versions": "FORMAT SIZE TEXT", where TEXT is the
  * array of SIZE bytes, packed by zlib, in base64. The last one is the present rule. Texts of a later format stay as they
- * are. Members of releases without versions drop them; members that have them add them again. */
+ * are. Members of releases without versions drop them; members that have them add them again.
+ *
+ * When two members change a task at the same moment, the member whose change is replaced adds its version to the
+ * other one. */
 #include "tasks/internal.h"
 
 #include "base/base64.h"

@@ -1,3 +1,7 @@
+/* Alert events. An event is serialised once, and the topic's state, the outbox and the log share the bytes. Default
+ * details are rendered on demand (details.c), and the states of inactive event IDs are compressed (quiet.c). An
+ * event passes through four threads, which costs cache misses. So its names are interned, ended events are reused
+ * (event_pool.h), and the next event is prefetched (base/expect.h). */
 #include "alerts/state/event.h"
 #include "base/data/binary.h"
 #include "alerts/state/details.h"

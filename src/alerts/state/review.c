@@ -1,5 +1,7 @@
 /* When the leader looks at a row again, and what it then tells the driver. Each row has at most one timer. A row without one
- * is owed nothing until an event, a result, a command or a definition changes that. */
+ * is owed nothing until an event, a result, a command or a definition changes that.
+ *
+ * A new leader reviews all rows that are open or owe something. */
 #include "alerts/state/table_internal.h"
 
 #include "base/duration.h"

@@ -1,5 +1,8 @@
 /* What has become of the tasks whose alerts are open. An alert that nothing can end any more is ended by the table: its task was
- * deleted, no node of the task has its rule, or its sender has not repeated it. */
+ * deleted, no node of the task has its rule, or its sender has not repeated it.
+ *
+ * Such an end is an OK event, like those of commands.c. Each source has hashes of its node's ID, topic and selection
+ * of data, by which the leader finds out that a changed task no longer has the rule. */
 #include "alerts/state/table_internal.h"
 
 #include "base/duration.h"

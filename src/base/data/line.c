@@ -1,3 +1,5 @@
+/* The parser of line protocol. A parsed point takes 32 bytes, and 8 for each value. All points of a write with the
+ * same fields share one list of field names and types. */
 #include "base/data/cell.h"
 #include "base/data/line_private.h"
 

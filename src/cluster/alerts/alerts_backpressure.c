@@ -1,5 +1,8 @@
 /* Blocks tasks while they raise events faster than these are delivered or stored. The loop itself must not block, as
- * the other members would then regard this one as failed. */
+ * the other members would then regard this one as failed.
+ *
+ * Tasks may be 256 events ahead on a single server, and 1,024 in a cluster. An event that is delivered within
+ * milliseconds, or within 0.2 s when other members have it too, is never written to the outbox. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/stopping.h"

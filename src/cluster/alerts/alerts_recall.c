@@ -1,5 +1,7 @@
 /* Handlers in the script of a task that does not run here. The task or its replay runs on other members, whose events this one may
- * have to deliver, or it was disabled while events were pending. */
+ * have to deliver, or it was disabled while events were pending.
+ *
+ * The handlers are looked up at the task's first event. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/map.h"

@@ -1,5 +1,7 @@
 /* Whether this server may work as what it seems to be. One that should be a member of a cluster and is not, or that
- * lacks the cluster's definitions, would lose the data that it accepts, or send every alert a second time. */
+ * lacks the cluster's definitions, would lose the data that it accepts, or send every alert a second time.
+ *
+ * /ready, writes, the placement of tasks, the first admin and the load directory follow this standing. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/duration.h"

@@ -1,6 +1,8 @@
 /* The replicas of a task change to its next run at the same entry of the input. Each waits until the others are ready too, and
  * proposes an entry for the change. The first of these entries stops the input until the replica has stopped. A replica that
- * is not ready then changes later, and alerts of the points in between can be sent twice. */
+ * is not ready then changes later, and alerts of the points in between can be sent twice.
+ *
+ * Replicas of a template's tasks take a state instead, as there may be thousands. */
 #include "cluster/transfer/handover_impl.h"
 
 #include "base/mem.h"

@@ -1,7 +1,9 @@
 /* Copies of checkpoints. The first replica of a task sends them to the members that would take the task over.
  *
  * Such a member continues from the copy with the later points of its own input log. So the position of the copy must divide
- * that log into the points that the state has, and those that it lacks. */
+ * that log into the points that the state has, and those that it lacks.
+ *
+ * Copies pass only between members that are in step, as a position means the same only within a view. */
 #include "cluster/transfer/handover_impl.h"
 
 #include "base/mem.h"

@@ -1,3 +1,7 @@
+/* The registry of definitions. This member's changes are parsed before they are stored, and applied once durable;
+ * those of others on arrival. A change that the disk refuses is undone. Tasks and templates are applied on another
+ * thread, because a start waits. Overrides of the configuration and forwarded databases are read again as a whole.
+ * Each kind names its folders in the load directory. */
 #include "config/definitions/definitions.h"
 
 #include "base/lock.h"

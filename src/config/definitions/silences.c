@@ -1,3 +1,5 @@
+/* Stores silences, and acknowledgements, which are silences too. An acknowledgement has the time of the latest
+ * change that its author has seen, so it never applies to a later occurrence, or after the alert has got worse. */
 #include "config/definitions/silences.h"
 
 #include "base/clock.h"

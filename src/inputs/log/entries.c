@@ -1,3 +1,6 @@
+/* Encodes the entries of the input log; base/data/logged.h has the format of their points. Each member writes its
+ * own log, so the term of an entry is always 1. Each entry and segment lists its measurements with their time
+ * ranges, so readers skip the others. */
 #include "inputs/log/entries.h"
 
 #include "base/mem.h"

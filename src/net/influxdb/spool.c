@@ -1,3 +1,7 @@
+/* The files of a queue for InfluxDB: a folder NAME-HASH of segments, each at most 16 MiB and a sixteenth of queue-
+ * max-size. A record is one request, and is written only while that request is incomplete. After a failure, the
+ * queue combines requests up to 5,000 points or 1 MiB. Files have no passwords, and those of a later version are
+ * left unchanged. */
 #include "net/influxdb/spool.h"
 
 #include "base/files.h"

@@ -1,3 +1,6 @@
+/* Builds the state of a task from past points. kap_node_run.reach says how much of the past a node needs. After a
+ * change of the script, a second rig supplies the nodes that lost their state (kept_nodes.h). A window that could
+ * not be filled freezes the levels of the alerts below it (stream/nodes/alert_doubt.c). */
 #include "stream/runtime/filling.h"
 
 #include "base/map.h"

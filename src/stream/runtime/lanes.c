@@ -1,3 +1,5 @@
+/* Divides the groups of a task among lanes. A task stays on one worker when it has a stats or deadman node, when its
+ * from() has no groupBy, when it has few groups, or when a point takes less than 250 ns. */
 #include "stream/runtime/lanes.h"
 
 #include "base/activity.h"

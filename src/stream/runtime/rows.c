@@ -1,3 +1,5 @@
+/* Passes up to 64 points to a node in one call: to from, where, eval, derivative, window, alert and httpOut.
+ * lang/lambda/rows evaluates their expressions. Tests check that the output equals that for single points. */
 #include "stream/runtime/rows.h"
 
 #include "base/activity.h"

@@ -1,3 +1,7 @@
+/* Saves and restores the state of a task. Its worker copies the state group by group, in steps of a millisecond, and
+ * processes input between the steps. A group is copied before it changes, so the result is the state at one moment.
+ * The queues of union and join.on are copied in one step. bench-checkpoint measures the steps, and
+ * checkpoint_pause_max_ns in /debug/vars shows the longest one. */
 #include "stream/runtime/lanes.h"
 
 #include "base/mem.h"

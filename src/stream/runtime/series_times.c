@@ -1,3 +1,4 @@
+/* The tables behind maxAge(). */
 #include "stream/runtime/series_times.h"
 
 #include "base/duration.h"
