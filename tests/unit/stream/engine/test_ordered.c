@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "seeded.h"
+#include "stream/engine/explain.h"
 #include "stream/engine/held_input.h"
 #include "stream/engine/ordered.h"
 #include "stream/engine/recovery.h"
@@ -189,6 +190,25 @@ TEST(all_lanes_judge_wrong_clocks_by_the_time_of_the_entry)
     expect_as(m, first);
     assert_non_null(strstr(m->out.p, "10000: m,site=999 sum=3 10000\n"));
     member_free(first);
+    member_free(m);
+}
+
+TEST(explain_adds_the_dropped_and_late_points_of_all_lanes)
+{
+    struct member *m = member_with(
+        FROM ".groupBy('site')|window().period(3s).every(3s)|where(lambda: \"v\" > 1)|sum('v')|gather()", 4, 0);
+    KAP_AUTO_BUF struct kap_buf lines = { 0 }, out = { 0 };
+    struct kap_json j;
+    struct kap_error err;
+    for (int site = 0; site < 40; site++)
+        kap_buf_addf(&lines, "m,site=%d v=1\nm,site=%d v=2 %lld\n", site, site, (long long)START_NS);
+    apply(m, 1000, lines.p);
+    apply(m, 4000, lines.p);
+    settle(m);
+    kap_json_init(&j, &out, false);
+    OK(kap_engine_explain(m->engine, KAP_STR("t"), NULL, NULL, &j, &err), &err);
+    assert_non_null(strstr(out.p, "\"late\":[{\"count\":80,\"why\":\"it is older than the open window"));
+    assert_non_null(strstr(out.p, "\"dropped\":[{\"count\":40,\"why\":\"the condition was false\"}]"));
     member_free(m);
 }
 
