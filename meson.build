@@ -3,7 +3,7 @@ project('kapacitor', 'c', version: '0.3.0', meson_version: '>=1.0',
         default_options: ['c_std=gnu17', 'warning_level=2', 'b_ndebug=if-release', 'default_library=static'])
 
 cc = meson.get_compiler('c')
-add_languages('cpp', native: false) # lang/lambda/linear.cc: RE2 has no other interface
+add_languages('cpp', native: false) # RE2 and std::to_chars have no interface for C
 add_project_arguments(cc.get_supported_arguments([
     '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla', '-Wundef', '-Wcast-qual',
     '-Wimplicit-fallthrough', '-Wformat=2', '-Wno-missing-field-initializers', '-Wno-unused-parameter',
@@ -69,7 +69,7 @@ subdir('web')
 sources += console_page
 
 includes = include_directories('src')
-kap_lib = library('kap', sources, include_directories: includes, dependencies: deps)
+kap_lib = library('kap', sources, include_directories: includes, dependencies: deps, override_options: ['cpp_std=gnu++17'])
 kap = declare_dependency(link_with: kap_lib, include_directories: includes, dependencies: deps)
 # Test programs share one library: it is linked, and optimised as a whole, once for all of them.
 kap_for_tests = kap

@@ -7,6 +7,7 @@ sources += files(
     'base64.c',
     'blocked.c',
     'buf.c',
+    'charconv.cc',
     'cidr.c',
     'clock.c',
     'cron.c',

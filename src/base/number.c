@@ -1,11 +1,10 @@
 #include "base/number.h"
+#include "base/charconv.h"
 #include "base/mem.h"
-#include <float.h>
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
 
-#define DIGITS_MAX 17
+enum { SHORTEST = 0 };
 
 /* A double as decimal digits d1 d2 .. dn and the position of the point: 0.d1d2..dn x 10^point. */
 struct decimal {
@@ -20,53 +19,21 @@ static void trim_zeros(struct decimal *d)
         d->n--;
 }
 
-/* `count` significant digits, correctly rounded (glibc's printf is exact). */
+/* `count` significant digits, correctly rounded, or the SHORTEST that read back as f. */
 static void digits_of(double f, int count, struct decimal *d)
 {
-    char text[832];
-    snprintf(text, sizeof text, "%.*e", count - 1, fabs(f));
+    char text[sizeof d->digits];
+    const char *end = kap_write_scientific(text, text + sizeof text, fabs(f), count - 1);
+    const char *e = end[-4] == 'e' ? end - 4 : end - 5;
     d->negative = signbit(f);
-    d->digits[0] = '0';
-    d->n = 0;
-    const char *p = text;
-    for (; *p != 'e'; p++)
-        if (*p != '.')
-            d->digits[d->n++] = *p;
-    d->point = (int)strtol(p + 1, NULL, 10) + 1;
-    if (f == 0)
-        d->point = 1;
+    d->n = KAP_MAX((int)(e - text) - 1, 1);
+    d->digits[0] = text[0];
+    memcpy(d->digits + 1, text + 2, (size_t)d->n - 1);
+    int exponent = 0;
+    for (const char *p = e + 2; p < end; p++)
+        exponent = exponent * 10 + (*p - '0');
+    d->point = (e[1] == '-' ? -exponent : exponent) + 1;
 }
-
-static double value_of(const struct decimal *d)
-{
-    char text[64];
-    snprintf(text, sizeof text, "0.%.*se%d", d->n, d->digits, d->point);
-    return strtod(text, NULL);
-}
-
-/* At a power of two the gap below is half the gap above, so the nearest decimal of n digits may miss where the next
- * one up reads back. */
-static bool neighbour_reads_back(double f, struct decimal *d)
-{
-    struct decimal up = *d;
-    int i = up.n - 1;
-    while (i >= 0 && up.digits[i] == '9')
-        up.digits[i--] = '0';
-    if (i < 0)
-        return false;
-    up.digits[i]++;
-    if (value_of(&up) != fabs(f))
-        return false;
-    *d = up;
-    return true;
-}
-
-/* --- the shortest digits by integers alone ---
- * f = m x 2^-s, so that f x 10^k is m x 10^k / 2^s, which 128 bits hold exactly where k <= 22 and f is neither huge nor
- * tiny. The nearest integer n to it reads back as f if it is off by less than half a unit of m, which here is 10^k / 2^s.
- * Powers of two, whose gap below is the smaller one, are left to the way above. */
-
-enum { SCALE_MAX = 22, SHIFT_MAX = 70 };
 
 static const uint64_t power_of_ten[] = {
     1,
@@ -118,63 +85,6 @@ static char *put_digits(char *to, uint64_t n, int count)
     return to + count;
 }
 
-static unsigned __int128 ten_to(int k)
-{
-    const int low = KAP_MIN(k, 18);
-    return (unsigned __int128)power_of_ten[low] * power_of_ten[k - low];
-}
-
-/* The nearest integer to f x 10^k, halves to even; *exact: it reads back as f. */
-static uint64_t scaled(uint64_t m, int s, int k, bool *exact)
-{
-    const unsigned __int128 one = 1, unit = ten_to(k), product = m * unit;
-    const unsigned __int128 rest = product & ((one << s) - 1), half = one << (s - 1);
-    uint64_t n = (uint64_t)(product >> s);
-    const bool up = rest > half || (rest == half && (n & 1));
-    n += up;
-    const unsigned __int128 off = up ? (one << s) - rest : rest;
-    *exact = 2 * off < unit || (2 * off == unit && (m & 1) == 0);
-    return n;
-}
-
-/* Those of n x 10^-k. */
-static void set_digits(uint64_t n, int k, struct decimal *d)
-{
-    d->n = count_digits(n);
-    d->point = d->n - k;
-    put_digits(d->digits, n, d->n);
-    trim_zeros(d);
-}
-
-/* False: another way has to find them. */
-static bool shortest_by_integers(double f, struct decimal *d)
-{
-    const double a = fabs(f);
-    if (!(a >= 1e-4 && a < 1e15))
-        return false;
-    int exponent;
-    const uint64_t m = (uint64_t)ldexp(frexp(a, &exponent), DBL_MANT_DIG);
-    const int s = DBL_MANT_DIG - exponent;
-    if (m == UINT64_C(1) << (DBL_MANT_DIG - 1) || s < 1 || s > SHIFT_MAX)
-        return false;
-    int point = -3; /* f < 10^point, and not by much more than one digit */
-    while (point < 0 ? a * (double)power_of_ten[-point] >= 1 : a >= (double)power_of_ten[point])
-        point++;
-    for (int count = 15; count <= DIGITS_MAX; count++) {
-        const int k = count - point;
-        if (k < 0 || k > SCALE_MAX)
-            return false;
-        bool exact;
-        const uint64_t n = scaled(m, s, k, &exact);
-        if (!exact)
-            continue;
-        set_digits(n, k, d);
-        d->negative = signbit(f);
-        return true;
-    }
-    return false;
-}
-
 /* Most measured values have few decimals. If f x 10^6 is an integer n of at most 15 digits, and n / 10^6 is f again, then
  * no other decimal of that length reads back as f. The division rounds as strtod() does. */
 static bool as_millionths(double f, uint64_t *n)
@@ -184,16 +94,6 @@ static bool as_millionths(double f, uint64_t *n)
         return false;
     *n = (uint64_t)(int64_t)(a * 1e6 + 0.5);
     return (double)(int64_t)*n / 1e6 == a;
-}
-
-static bool shortest_of_few_decimals(double f, struct decimal *d)
-{
-    uint64_t n;
-    if (!as_millionths(f, &n))
-        return false;
-    d->negative = signbit(f);
-    set_digits(n, n ? 6 : 0, d);
-    return true;
 }
 
 /* Writes the shortest form without an exponent. False: the number has many digits, and nothing is written. */
@@ -229,17 +129,15 @@ static bool add_few_decimals(struct kap_buf *b, double f)
 
 static void shortest(double f, struct decimal *d)
 {
-    if (shortest_of_few_decimals(f, d) || shortest_by_integers(f, d))
+    uint64_t n;
+    if (f == 0 || !as_millionths(f, &n)) {
+        digits_of(f, SHORTEST, d);
         return;
-    const int first = fabs(f) < DBL_MIN ? 1 : 15; /* any 15 digits survive a normal double */
-    for (int count = first; count < DIGITS_MAX; count++) {
-        digits_of(f, count, d);
-        if (value_of(d) == fabs(f) || neighbour_reads_back(f, d)) {
-            trim_zeros(d);
-            return;
-        }
     }
-    digits_of(f, DIGITS_MAX, d);
+    d->negative = signbit(f);
+    d->n = count_digits(n);
+    d->point = d->n - 6;
+    put_digits(d->digits, n, d->n);
     trim_zeros(d);
 }
 
@@ -368,80 +266,15 @@ void kap_number_i64(struct kap_buf *b, int64_t i)
     kap_number_u64(b, i < 0 ? 0 - (uint64_t)i : (uint64_t)i);
 }
 
-/* What strtod needs: a terminated copy. Long digit strings are legal, so the copy may be on the heap. */
-static double parse_slow(const char *p, size_t n)
-{
-    char local[128];
-    char *text = n < sizeof local ? local : kap_alloc(n + 1);
-    memcpy(text, p, n);
-    text[n] = '\0';
-    const double value = strtod(text, NULL);
-    if (text != local)
-        kap_free(text);
-    return value;
-}
-
-struct scan {
-    uint64_t mantissa;
-    int digits, exponent; /* of the mantissa; digits counts from the first non-zero one */
-    bool any;
-};
-
-static const char *scan_digits(const char *p, const char *end, struct scan *s, bool fraction)
-{
-    for (; p < end; p++) {
-        const unsigned digit = (unsigned char)*p - (unsigned)'0';
-        if (digit > 9)
-            break;
-        s->any = true;
-        if (s->digits < 19) {
-            s->mantissa = s->mantissa * 10 + digit;
-            s->digits += s->mantissa != 0;
-            s->exponent -= fraction;
-        } else {
-            s->digits++;
-            s->exponent += !fraction;
-        }
-    }
-    return p;
-}
-
 bool kap_number_parse(const char *p, size_t n, double *ret)
 {
-    static const double powers[] = { 1e0,  1e1,  1e2,  1e3,  1e4,  1e5,  1e6,  1e7,  1e8,  1e9,  1e10, 1e11,
-                                     1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22 };
-    const char *at = p, *const end = p + n;
-    const bool negative = at < end && *at == '-';
-    if (at < end && (*at == '-' || *at == '+'))
-        at++;
-    struct scan s = { 0 };
-    at = scan_digits(at, end, &s, false);
-    if (at < end && *at == '.')
-        at = scan_digits(at + 1, end, &s, true);
-    if (!s.any)
+    const size_t sign = n > 0 && (*p == '-' || *p == '+');
+    double value;
+    if (n == sign || (p[sign] != '.' && (p[sign] < '0' || p[sign] > '9'))) /* "inf", "nan", a second sign */
         return false;
-    if (at < end && (*at == 'e' || *at == 'E')) {
-        at++;
-        const bool minus = at < end && *at == '-';
-        if (at < end && (*at == '-' || *at == '+'))
-            at++;
-        if (at == end)
-            return false;
-        int exponent = 0;
-        for (; at < end && *at >= '0' && *at <= '9'; at++)
-            exponent = KAP_MIN(exponent * 10 + (*at - '0'), 100000);
-        s.exponent += minus ? -exponent : exponent;
-    }
-    if (at != end)
+    if (!kap_read_double(p + sign, p + n, &value))
         return false;
-    /* Exact when mantissa and power are both exactly representable (Clinger's fast path). */
-    if (s.digits <= 19 && s.mantissa <= UINT64_C(1) << 53 && s.exponent >= -22 && s.exponent <= 22) {
-        double value = (double)s.mantissa;
-        value = s.exponent < 0 ? value / powers[-s.exponent] : value * powers[s.exponent];
-        *ret = negative ? -value : value;
-        return true;
-    }
-    *ret = parse_slow(p, n);
+    *ret = *p == '-' ? -value : value;
     return true;
 }
 

@@ -173,11 +173,22 @@ TEST(parsing_agrees_with_strtod)
     }
 }
 
+TEST(signs_and_the_ends_of_the_range_are_read_as_by_strtod)
+{
+    static const char *const texts[] = { "+1.5",   "-0",      "+.5",    "5.",     "1E+2",
+                                         "-1e999", "-1e-999", "5e-324", "2e-324", "0e999999999999" };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++) {
+        const double want = strtod(texts[i], NULL);
+        double got;
+        assert_true(kap_number_parse(texts[i], strlen(texts[i]), &got));
+        assert_memory_equal(&got, &want, sizeof got);
+    }
+}
+
 TEST(what_is_no_number_is_refused)
 {
-    static const char *const bad[] = {
-        "", "-", ".", "1e", "1e+", "1x", " 1", "1 ", "0x10", "--1", "1..2", "inf", "e5"
-    };
+    static const char *const bad[] = { "",    "-",    ".",   "1e", "1e+", "1x", " 1",   "1 ",    "0x10",
+                                       "--1", "1..2", "inf", "e5", "+-1", "+",  "-nan", "1e999x" };
     double f;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         assert_false(kap_number_parse(bad[i], strlen(bad[i]), &f));
