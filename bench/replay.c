@@ -174,7 +174,6 @@ int main(int argc, char **argv)
                                             .influxdb = influxdb,
                                             .services = &services,
                                             .clock = &kap_clock_system,
-                                            .zone = &kap_zone_utc,
                                             .dir = dir,
                                             .data_dir = dir };
     MUST(kap_replays_new(&ro, &replays, &err));

@@ -11,6 +11,8 @@
 #define YEAR_MIN 1970
 #define YEAR_MAX 2099
 #define FIELDS 7
+#define DAY_S 86400
+#define NEVER INT64_MAX
 
 enum field { SECOND, MINUTE, HOUR, DAY, MONTH, WEEKDAY, YEAR };
 
@@ -50,26 +52,6 @@ static const struct {
     { "@yearly", "0 0 0 1 1 * *" }, { "@annually", "0 0 0 1 1 * *" }, { "@monthly", "0 0 0 1 * * *" },
     { "@weekly", "0 0 0 * * 0 *" }, { "@daily", "0 0 0 * * * *" },    { "@hourly", "0 0 * * * * *" },
 };
-
-/* --- zones --- */
-
-static int64_t utc_offset(void *ctx, int64_t time_ns)
-{
-    return 0;
-}
-
-static int64_t floor_div(int64_t a, int64_t b)
-{
-    return a / b - (a % b < 0);
-}
-
-static int64_t local_offset(void *ctx, int64_t time_ns)
-{
-    return kap_local(time_ns).ahead_s;
-}
-
-const struct kap_zone kap_zone_utc = { utc_offset, NULL };
-const struct kap_zone kap_zone_local = { local_offset, NULL };
 
 /* --- parsing --- */
 
@@ -365,76 +347,47 @@ static bool next_local(const struct kap_cron *c, struct kap_civil *t)
     return false;
 }
 
-/* A local time that the clocks skip is moved on by the gap. */
-static int64_t to_utc(const struct kap_civil *t, const struct kap_zone *zone)
+/* The first instant from `from_s` on that would fit if the clocks stayed `offset_s` ahead of UTC, or NEVER. */
+static int64_t find_with_offset(const struct kap_cron *c, int64_t from_s, int64_t offset_s)
 {
-    const int64_t local_ns = kap_civil_ns(t);
-    const int64_t first_ns = local_ns - zone->offset_s(zone->ctx, local_ns) * KAP_S;
-    return local_ns - zone->offset_s(zone->ctx, first_ns) * KAP_S;
+    struct kap_civil t = kap_civil(kap_instant_ns(from_s + offset_s));
+    return next_local(c, &t) ? kap_civil_ns(&t) / KAP_S - offset_s : NEVER;
 }
 
-static bool next_by_local_time(const struct kap_cron *c, const struct kap_zone *zone, int64_t after_ns, int64_t *ret_ns)
+/* Whether an hour that fits has several minutes that fit, or lies between two hours that fit. */
+static bool is_interval(const struct kap_cron *c, int hour)
 {
-    int64_t from_ns = floor_div(after_ns, KAP_S) * KAP_S + KAP_S;
-    for (int i = 0; i < 2; i++) { /* where clocks are set back, a local time may lie before `after` */
-        struct kap_civil t = kap_civil(from_ns + zone->offset_s(zone->ctx, from_ns) * KAP_S);
-        t.nsec = 0;
-        if (!next_local(c, &t))
-            return false;
-        const int64_t found_ns = to_utc(&t, zone);
-        if (found_ns > after_ns) {
-            *ret_ns = found_ns;
-            return true;
-        }
-        from_ns += 3600 * KAP_S;
+    return __builtin_popcountll(c->bits[MINUTE]) > 1 ||
+           (c->bits[HOUR] >> (hour + 1) % 24 & 1 && c->bits[HOUR] >> (hour + 23) % 24 & 1);
+}
+
+/* The first instant from `from_s` on that stands for a time which the clocks have just skipped, or NEVER. */
+static int64_t find_skipped(const struct kap_cron *c, const struct kap_tz *zone, int64_t from_s, int64_t offset_s)
+{
+    const int64_t old_offset_s = kap_tz_ahead_s(zone, kap_instant_ns(from_s - DAY_S));
+    const int64_t at_s = old_offset_s < offset_s ? find_with_offset(c, from_s, old_offset_s) : NEVER;
+    return at_s != NEVER && kap_tz_to_utc(zone, at_s + old_offset_s, KAP_TZ_LIKE_GO) == at_s ? at_s : NEVER;
+}
+
+/* Each round searches a stretch of time in which the zone has one offset. */
+bool kap_cron_next(const struct kap_cron *c, const struct kap_tz *zone, int64_t after_ns, int64_t *ret_ns)
+{
+    int64_t from_s = after_ns / KAP_S + (after_ns % KAP_S >= 0), next_s = NEVER;
+    while (from_s < next_s) {
+        const int64_t offset_s = kap_tz_ahead_s(zone, kap_instant_ns(from_s));
+        const int64_t at_s = find_with_offset(c, from_s, offset_s);
+        const int64_t end_s = kap_tz_find_change(zone, from_s, KAP_MIN(at_s, from_s + DAY_S - 1) + 1);
+        const int64_t skipped_s = find_skipped(c, zone, from_s, offset_s);
+        next_s = KAP_MIN(next_s, skipped_s);
+        if (at_s < end_s && (is_interval(c, (int)((at_s + offset_s) % DAY_S / 3600)) ||
+                             kap_tz_to_utc(zone, at_s + offset_s, KAP_TZ_LIKE_GO) == at_s))
+            next_s = KAP_MIN(next_s, at_s);
+        if (end_s < from_s + DAY_S)
+            from_s = end_s;
+        else /* Later changes move `at_s` by at most a day. */
+            from_s = at_s == NEVER ? NEVER : KAP_MAX(end_s, at_s - DAY_S);
     }
-    return false;
-}
-
-/* Each hour, or each of some hours in a row, and not at one time of the day. */
-static bool is_hourly(const struct kap_cron *c, int hour)
-{
-    return c->bits[HOUR] >> hour & 1 && c->bits[HOUR] >> (hour + 1) % 24 & 1 && c->bits[HOUR] >> (hour + 23) % 24 & 1;
-}
-
-/* The first second in between that has the offset of the last one. */
-static int64_t find_change(const struct kap_zone *zone, int64_t from_ns, int64_t to_ns)
-{
-    const int64_t offset_s = zone->offset_s(zone->ctx, to_ns);
-    while (to_ns - from_ns > KAP_S) {
-        const int64_t middle_ns = from_ns + (to_ns - from_ns) / KAP_S / 2 * KAP_S;
-        if (zone->offset_s(zone->ctx, middle_ns) == offset_s)
-            to_ns = middle_ns;
-        else
-            from_ns = middle_ns;
-    }
-    return to_ns;
-}
-
-/* The next time from `from_ns` on while clocks are `offset_s` ahead of UTC, if it is one of several hours in a row. */
-static bool next_hourly(const struct kap_cron *c, int64_t from_ns, int64_t offset_s, int64_t *ret_ns)
-{
-    struct kap_civil t = kap_civil(from_ns + offset_s * KAP_S);
-    if (!next_local(c, &t) || !is_hourly(c, t.hour))
-        return false;
-    *ret_ns = kap_civil_ns(&t) - offset_s * KAP_S;
-    return true;
-}
-
-/* When clocks are set back, an hour occurs twice. A fixed time of day is due once in it; intervals continue. */
-bool kap_cron_next(const struct kap_cron *c, const struct kap_zone *zone, int64_t after_ns, int64_t *ret_ns)
-{
-    int64_t next_ns;
-    if (!next_by_local_time(c, zone, after_ns, ret_ns))
-        return false;
-    const int64_t from_ns = floor_div(after_ns, KAP_S) * KAP_S + KAP_S;
-    const int64_t before_s = zone->offset_s(zone->ctx, from_ns), later_s = zone->offset_s(zone->ctx, *ret_ns);
-    if (later_s >= before_s || *ret_ns - from_ns > 24 * 3600 * KAP_S)
-        return true;
-    const int64_t change_ns = find_change(zone, from_ns, *ret_ns);
-    if (next_hourly(c, from_ns, before_s, &next_ns) && next_ns < change_ns)
-        *ret_ns = next_ns;
-    else if (next_hourly(c, change_ns, later_s, &next_ns) && next_ns < *ret_ns)
-        *ret_ns = next_ns;
-    return true;
+    if (next_s != NEVER)
+        *ret_ns = next_s * KAP_S;
+    return next_s != NEVER;
 }

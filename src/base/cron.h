@@ -7,23 +7,16 @@
 #ifndef KAP_BASE_CRON_H
 #define KAP_BASE_CRON_H
 
-#include "base/error.h"
-#include "base/str.h"
+#include "base/tz.h"
 
 struct kap_cron;
-
-/* Seconds that local time is ahead of UTC at an instant. */
-struct kap_zone {
-    int64_t (*offset_s)(void *ctx, int64_t time_ns);
-    void *ctx;
-};
-extern const struct kap_zone kap_zone_utc;
-extern const struct kap_zone kap_zone_local; /* the process's */
 
 /* "missing field(s)", "syntax error in minute field: 'x'". */
 enum kap_status kap_cron_parse(struct kap_str text, struct kap_cron **ret, struct kap_error *err);
 void kap_cron_free(struct kap_cron *c); /* NULL is fine */
-/* The first instant after `after_ns` that fits, false: there is none (before the year 2100). */
-bool kap_cron_next(const struct kap_cron *c, const struct kap_zone *zone, int64_t after_ns, int64_t *ret_ns);
+/* The first instant after `after_ns` that fits, false: there is none (before the year 2100).
+ * A time that the clocks skip is due later by the gap. In an hour that they repeat, a fixed time of day is due once, and
+ * intervals continue. */
+bool kap_cron_next(const struct kap_cron *c, const struct kap_tz *zone, int64_t after_ns, int64_t *ret_ns);
 
 #endif

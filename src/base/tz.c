@@ -4,6 +4,7 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #define FOLDER "/usr/share/zoneinfo/"
@@ -25,6 +26,8 @@ struct kap_tz {
     int64_t usual_s, summer_s;
     struct change begin, end; /* of summer; NEVER: there is none */
 };
+
+const struct kap_tz kap_tz_local = { 0 };
 
 /* --- the file --- */
 
@@ -228,6 +231,18 @@ enum kap_status kap_tz_new(struct kap_str name, struct kap_tz **ret, struct kap_
     return KAP_OK;
 }
 
+struct kap_tz *kap_tz_from_changes(const struct kap_tz_change *changes, size_t n)
+{
+    assert(n > 0);
+    struct kap_tz *tz = KAP_NEW(struct kap_tz);
+    *tz = (struct kap_tz){ n, KAP_ARRAY(int64_t, n), KAP_ARRAY(int32_t, n), changes[0].before_s };
+    for (size_t i = 0; i < n; i++) {
+        tz->at_s[i] = changes[i].at_s;
+        tz->ahead_s[i] = changes[i].after_s;
+    }
+    return tz;
+}
+
 void kap_tz_free(struct kap_tz *tz)
 {
     if (!tz)
@@ -275,6 +290,8 @@ int64_t kap_tz_ahead_s(const struct kap_tz *tz, int64_t time_ns)
 {
     if (!tz)
         return 0;
+    if (tz == &kap_tz_local)
+        return kap_local(time_ns).ahead_s;
     const int64_t at_s = time_ns / KAP_S - (time_ns % KAP_S < 0);
     size_t low = 0, high = tz->n;
     while (low < high) { /* the number of changes that have been */
@@ -287,4 +304,50 @@ int64_t kap_tz_ahead_s(const struct kap_tz *tz, int64_t time_ns)
     if (low == tz->n && tz->has_rule)
         return by_rule(tz, at_s);
     return low ? tz->ahead_s[low - 1] : tz->first_s;
+}
+
+/* --- local times --- */
+
+int64_t kap_instant_ns(int64_t instant_s)
+{
+    const int64_t most_s = INT64_C(9200000000);
+    return KAP_MAX(KAP_MIN(instant_s, most_s), -most_s) * KAP_S;
+}
+
+static int64_t find_offset(const struct kap_tz *tz, int64_t instant_s)
+{
+    return kap_tz_ahead_s(tz, kap_instant_ns(instant_s));
+}
+
+int64_t kap_tz_to_local(const struct kap_tz *tz, int64_t instant_s)
+{
+    return instant_s + find_offset(tz, instant_s);
+}
+
+int64_t kap_tz_find_change(const struct kap_tz *tz, int64_t from_s, int64_t to_s)
+{
+    const int64_t offset_s = find_offset(tz, from_s);
+    while (to_s - from_s > 1 && find_offset(tz, to_s - 1) != offset_s) {
+        const int64_t middle_s = from_s + (to_s - from_s) / 2;
+        if (find_offset(tz, middle_s) == offset_s)
+            from_s = middle_s;
+        else
+            to_s = middle_s;
+    }
+    return to_s;
+}
+
+/* An offset is less than a day, and changes at most once in two days. So only two offsets can apply. */
+int64_t kap_tz_to_utc(const struct kap_tz *tz, int64_t local_s, enum kap_tz_choice choice)
+{
+    const int64_t by_old_s = local_s - find_offset(tz, local_s - DAY_S);
+    const int64_t by_new_s = local_s - find_offset(tz, local_s + DAY_S);
+    if (by_old_s == by_new_s)
+        return by_old_s;
+    const bool old_fits = kap_tz_to_local(tz, by_old_s) == local_s, new_fits = kap_tz_to_local(tz, by_new_s) == local_s;
+    if (old_fits && new_fits && choice == KAP_TZ_LIKE_GO)
+        return local_s - find_offset(tz, local_s);
+    if (!old_fits && !new_fits && choice == KAP_TZ_REACHED)
+        return kap_tz_find_change(tz, by_new_s, by_old_s);
+    return new_fits && !old_fits ? by_new_s : by_old_s;
 }

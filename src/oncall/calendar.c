@@ -15,10 +15,10 @@ static int by_uid(const void *left, const void *right)
 }
 
 /* Google Calendar names the zone of the whole calendar in X-WR-TIMEZONE. */
-static const struct kap_zone *floating_zone(struct reading *r, const struct kap_ical_component *calendar)
+static const struct kap_tz *floating_zone(struct reading *r, const struct kap_ical_component *calendar)
 {
     const struct kap_str name = kap_ical_value(calendar, "X-WR-TIMEZONE");
-    const struct kap_zone *zone = name.n ? kap_zones_find(r->zones, name) : NULL;
+    const struct kap_tz *zone = name.n ? kap_zones_find(r->zones, name) : NULL;
     return zone ? zone : kap_zones_of_schedule(r->zones);
 }
 

@@ -48,7 +48,7 @@ void event_report(struct reading *r, const struct event *e)
 bool event_moment(struct reading *r, struct event *e, const struct kap_ical_property *p, struct kap_str value,
                   struct moment *ret)
 {
-    const struct kap_zone *of_schedule = kap_zones_of_schedule(r->zones);
+    const struct kap_tz *of_schedule = kap_zones_of_schedule(r->zones);
     struct kap_ical_time t;
     if (!kap_ical_time(value, &t)) {
         const struct kap_str shown = quoted(r, value);
@@ -74,7 +74,7 @@ bool event_moment(struct reading *r, struct event *e, const struct kap_ical_prop
  * So a weekly shift from Monday 09:00 to Monday 09:00 leaves no gap. */
 struct length event_length(struct moment start, struct moment end)
 {
-    const int64_t end_s = end.zone == start.zone ? end.local_s : kap_zone_local_s(start.zone, moment_instant_s(end));
+    const int64_t end_s = end.zone == start.zone ? end.local_s : kap_tz_to_local(start.zone, moment_instant_s(end));
     struct length length = { .local_s = end_s - start.local_s };
     length.exact_s = moment_instant_s(end) - event_end_s(start, length); /* not 0 in an hour that occurs twice */
     return length;
@@ -82,7 +82,7 @@ struct length event_length(struct moment start, struct moment end)
 
 int64_t event_end_s(struct moment start, struct length length)
 {
-    return kap_zone_instant_s(start.zone, start.local_s + length.local_s) + length.exact_s;
+    return kap_tz_to_utc(start.zone, start.local_s + length.local_s, KAP_TZ_RFC5545) + length.exact_s;
 }
 
 static bool read_length(struct reading *r, struct event *e)

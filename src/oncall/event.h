@@ -10,14 +10,14 @@ struct reading {
     struct kap_calendar *calendar;
     struct kap_arena *arena; /* until the calendar is read */
     struct kap_zones *zones;
-    const struct kap_zone *floating; /* of times that name no zone */
+    const struct kap_tz *floating; /* of times that name no zone */
     int64_t from_s, to_s;
     int64_t steps; /* that are left: see recurrence.h */
 };
 
 struct moment {
     int64_t local_s;
-    const struct kap_zone *zone;
+    const struct kap_tz *zone;
     bool is_date, is_floating;
 };
 
@@ -45,7 +45,7 @@ struct event { /* one VEVENT */
 
 static inline int64_t moment_instant_s(struct moment m)
 {
-    return kap_zone_instant_s(m.zone, m.local_s);
+    return kap_tz_to_utc(m.zone, m.local_s, KAP_TZ_RFC5545);
 }
 
 /* event.c */

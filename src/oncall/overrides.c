@@ -137,7 +137,7 @@ static void complete_time(const struct kap_tz *tz, json_t *json, const char *key
         return;
     snprintf(whole, sizeof whole, "%s%s:00Z", text.p, text.n == DAY ? "T00:00" : "");
     if (strlen(text.p) == text.n && kap_time_parse_rfc3339(kap_str(whole), &local_ns, NULL) == KAP_OK)
-        kap_json_set_time(json, key, kap_local_instant(tz, local_ns / KAP_S));
+        kap_json_set_time(json, key, kap_instant_ns(kap_tz_to_utc(tz, local_ns / KAP_S, KAP_TZ_REACHED)));
 }
 
 /* The new one is later than all that it overlaps, also if the clock of another member is ahead. */

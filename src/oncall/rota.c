@@ -7,26 +7,6 @@
 
 enum { DAY_S = 86400, WEEK = 7, THURSDAY = 4 /* 1970-01-01 */ };
 
-int64_t kap_local_instant(const struct kap_tz *tz, int64_t local_s)
-{
-    const int64_t before_s = kap_tz_ahead_s(tz, (local_s - DAY_S) * KAP_S);
-    const int64_t after_s = kap_tz_ahead_s(tz, (local_s + DAY_S) * KAP_S);
-    const int64_t first_s = local_s - KAP_MAX(before_s, after_s), last_s = local_s - KAP_MIN(before_s, after_s);
-    const int64_t possible[] = { first_s, last_s };
-    for (size_t i = 0; i < KAP_COUNT(possible); i++)
-        if (kap_tz_ahead_s(tz, possible[i] * KAP_S) + possible[i] == local_s)
-            return possible[i] * KAP_S;
-    int64_t low_s = first_s, high_s = last_s; /* clocks skip this time: they do so between the two */
-    while (low_s < high_s) {
-        const int64_t middle_s = low_s + (high_s - low_s) / 2;
-        if (kap_tz_ahead_s(tz, middle_s * KAP_S) == after_s)
-            high_s = middle_s;
-        else
-            low_s = middle_s + 1;
-    }
-    return high_s * KAP_S;
-}
-
 static int64_t day_of(const struct kap_schedule *s, int64_t time_ns)
 {
     const int64_t local_s = time_ns / KAP_S + kap_tz_ahead_s(s->tz, time_ns);
@@ -35,7 +15,7 @@ static int64_t day_of(const struct kap_schedule *s, int64_t time_ns)
 
 static int64_t instant(const struct kap_schedule *s, int64_t day, int minute)
 {
-    return kap_local_instant(s->tz, day * DAY_S + minute * 60);
+    return kap_tz_to_utc(s->tz, day * DAY_S + minute * 60, KAP_TZ_REACHED) * KAP_S;
 }
 
 static bool has_day(const struct kap_window *w, int64_t day)

@@ -73,8 +73,6 @@ size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar,
 /* The next time at which other people may be on call; INT64_MAX: never. */
 int64_t kap_schedule_next_change(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                                  int64_t time_ns);
-/* The instant at which clocks in the zone first show that time or a later one. `local_s`: seconds since 1970-01-01 there. */
-int64_t kap_local_instant(const struct kap_tz *tz, int64_t local_s);
 
 struct kap_shift { /* the same people are on call all the time */
     int64_t from_ns, to_ns;

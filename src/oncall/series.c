@@ -58,18 +58,18 @@ static int64_t local_of(const struct series *s, struct moment m)
 {
     const struct moment start = s->main->start;
     if (start.is_date && !m.zone) {
-        const int64_t here_s = kap_zone_local_s(start.zone, m.local_s);
+        const int64_t here_s = kap_tz_to_local(start.zone, m.local_s);
         return day_key(here_s % KAP_DAY_S == 0 ? here_s : m.local_s + KAP_DAY_S / 2).value * KAP_DAY_S;
     }
     if (start.is_date || m.is_date)
         return start.local_s + (day_key(m.local_s).value - day_key(start.local_s).value) * KAP_DAY_S;
-    return m.is_floating || m.zone == start.zone ? m.local_s : kap_zone_local_s(start.zone, moment_instant_s(m));
+    return m.is_floating || m.zone == start.zone ? m.local_s : kap_tz_to_local(start.zone, moment_instant_s(m));
 }
 
 static struct key key_at(const struct series *s, int64_t local_s)
 {
     return s->main->start.is_date ? day_key(local_s)
-                                  : (struct key){ false, kap_zone_instant_s(s->main->start.zone, local_s) };
+                                  : (struct key){ false, kap_tz_to_utc(s->main->start.zone, local_s, KAP_TZ_RFC5545) };
 }
 
 static struct exception *new_exception(const struct series *s, struct moment m, struct event *change)
@@ -199,7 +199,7 @@ static void widen_range(struct series *s, int64_t moves_s, struct length length)
 
 static void list_futures(struct series *s)
 {
-    const struct kap_zone *zone = s->main->start.zone;
+    const struct kap_tz *zone = s->main->start.zone;
     void *v;
     for (size_t i = 0; kap_map_next(s->changed, &i, NULL, &v);) {
         const struct exception *x = v;
@@ -207,7 +207,7 @@ static void list_futures(struct series *s)
         if (!e->changes_future)
             continue;
         const bool is_local = e->start.is_date || e->start.zone == zone;
-        const int64_t start_s = is_local ? e->start.local_s : kap_zone_local_s(zone, moment_instant_s(e->start));
+        const int64_t start_s = is_local ? e->start.local_s : kap_tz_to_local(zone, moment_instant_s(e->start));
         const struct future f = { x->local_s, e->has_times ? start_s - x->local_s : 0, e };
         s->futures = KAP_ARENA_ROOM(s->arena, s->futures, s->nfutures);
         s->futures[s->nfutures++] = f;
@@ -255,7 +255,7 @@ static int64_t until_s(const struct series *s, struct kap_ical_time until)
     if (!until.is_utc)
         return until.local_s;
     if (!start.is_date)
-        return kap_zone_local_s(start.zone, until.local_s);
+        return kap_tz_to_local(start.zone, until.local_s);
     /* For whole days, programs write the last midnight of a zone in UTC, or the end of the last day. */
     const bool is_midnight = until.local_s % 60 == 0;
     return is_midnight ? local_of(s, (struct moment){ .local_s = until.local_s }) : until.local_s - KAP_DAY_S / 2 + 1;

@@ -1,7 +1,6 @@
 #include "oncall/zones.h"
 
 #include "oncall/recurrence.h"
-#include "base/duration.h"
 #include "base/map.h"
 #include "base/mem.h"
 
@@ -10,70 +9,27 @@
 
 enum { CHANGES = 5000, NAMES = 1000, NAME_BYTES = 128 };
 
-struct change {
-    int64_t at_s, before_s, after_s; /* the offsets from UTC */
-};
-
-struct kap_zone {
-    const struct kap_tz *tz; /* of the system; it counts if there are no changes */
-    struct change *changes;  /* in their order */
+struct changes {
+    struct kap_tz_change *v;
     size_t n;
 };
 
 struct named {
-    struct kap_zone zone;
-    struct kap_tz *own;
-    bool is_known;
+    struct kap_tz *zone; /* NULL: unknown */
 };
 
 struct kap_zones {
     struct kap_arena *arena;
     struct kap_map *definitions, *named;
-    struct kap_zone of_schedule;
+    const struct kap_tz *of_schedule;
     int64_t to_s, *steps;
 };
-
-/* --- offsets --- */
-
-int64_t kap_instant_ns(int64_t instant_s)
-{
-    const int64_t most_s = INT64_C(9200000000);
-    return KAP_MAX(KAP_MIN(instant_s, most_s), -most_s) * KAP_S;
-}
-
-static int64_t ahead_s(const struct kap_zone *zone, int64_t instant_s)
-{
-    if (!zone || zone->n == 0)
-        return kap_tz_ahead_s(zone ? zone->tz : NULL, kap_instant_ns(instant_s));
-    size_t low = 0, high = zone->n;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (zone->changes[middle].at_s <= instant_s)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low ? zone->changes[low - 1].after_s : zone->changes[0].before_s;
-}
-
-int64_t kap_zone_local_s(const struct kap_zone *zone, int64_t instant_s)
-{
-    return instant_s + ahead_s(zone, instant_s);
-}
-
-int64_t kap_zone_instant_s(const struct kap_zone *zone, int64_t local_s)
-{
-    const int64_t before_s = ahead_s(zone, local_s - KAP_DAY_S), after_s = ahead_s(zone, local_s + KAP_DAY_S);
-    const bool is_after = before_s != after_s && ahead_s(zone, local_s - before_s) != before_s &&
-                          ahead_s(zone, local_s - after_s) == after_s;
-    return local_s - (is_after ? after_s : before_s);
-}
 
 /* --- VTIMEZONE --- */
 
 struct observance { /* STANDARD or DAYLIGHT */
     struct kap_zones *z;
-    struct kap_zone *zone;
+    struct changes *changes;
     int64_t before_s, after_s;
 };
 
@@ -92,11 +48,11 @@ static bool read_offset(struct kap_str s, int64_t *ret_s)
 static void add_change(void *ctx, int64_t local_s)
 {
     const struct observance *o = ctx;
-    struct kap_zone *zone = o->zone;
-    if (zone->n == CHANGES)
+    struct changes *c = o->changes;
+    if (c->n == CHANGES)
         return;
-    zone->changes = KAP_ARENA_ROOM(o->z->arena, zone->changes, zone->n);
-    zone->changes[zone->n++] = (struct change){ local_s - o->before_s, o->before_s, o->after_s };
+    c->v = KAP_ARENA_ROOM(o->z->arena, c->v, c->n);
+    c->v[c->n++] = (struct kap_tz_change){ local_s - o->before_s, (int32_t)o->before_s, (int32_t)o->after_s };
 }
 
 static int64_t local_before_s(const struct observance *o, struct kap_ical_time t)
@@ -115,9 +71,9 @@ static bool follow_rule(struct observance *o, struct kap_str text, struct kap_ic
                                add_change, o);
 }
 
-static bool read_observance(struct kap_zones *z, const struct kap_ical_component *c, struct kap_zone *zone)
+static bool read_observance(struct kap_zones *z, const struct kap_ical_component *c, struct changes *changes)
 {
-    struct observance o = { .z = z, .zone = zone };
+    struct observance o = { .z = z, .changes = changes };
     struct kap_ical_time start, t;
     if (!kap_ical_time(kap_ical_value(c, "DTSTART"), &start) ||
         !read_offset(kap_ical_value(c, "TZOFFSETFROM"), &o.before_s) ||
@@ -138,21 +94,21 @@ static bool read_observance(struct kap_zones *z, const struct kap_ical_component
 
 static int by_time(const void *left, const void *right)
 {
-    const struct change *a = left, *b = right;
+    const struct kap_tz_change *a = left, *b = right;
     return (a->at_s > b->at_s) - (a->at_s < b->at_s);
 }
 
 static bool use_definition(struct kap_zones *z, struct kap_str name, struct named *ret)
 {
     const struct kap_ical_component *definition = kap_map_get(z->definitions, name);
-    struct kap_zone zone = { 0 };
+    struct changes changes = { 0 };
     for (const struct kap_ical_component *c = definition ? definition->children : NULL; c; c = c->next)
-        if (!read_observance(z, c, &zone))
+        if (!read_observance(z, c, &changes))
             return false;
-    if (zone.n == 0 || zone.n == CHANGES)
+    if (changes.n == 0 || changes.n == CHANGES)
         return false;
-    qsort(zone.changes, zone.n, sizeof *zone.changes, by_time);
-    ret->zone = zone;
+    qsort(changes.v, changes.n, sizeof *changes.v, by_time);
+    ret->zone = kap_tz_from_changes(changes.v, changes.n);
     return true;
 }
 
@@ -160,10 +116,7 @@ static bool use_definition(struct kap_zones *z, struct kap_str name, struct name
 
 static bool use_system(struct kap_str name, struct named *ret)
 {
-    if (name.n == 0 || kap_tz_new(name, &ret->own, NULL) != KAP_OK)
-        return false;
-    ret->zone.tz = ret->own;
-    return true;
+    return name.n > 0 && kap_tz_new(name, &ret->zone, NULL) == KAP_OK;
 }
 
 /* "W. Europe Standard Time". ICU has the table of the Unicode CLDR for these names. */
@@ -198,20 +151,20 @@ static bool resolve(struct kap_zones *z, struct kap_str name, struct named *ret)
            use_system(name, ret) || use_windows_name(name, ret) || use_end_of_path(name, ret);
 }
 
-const struct kap_zone *kap_zones_find(struct kap_zones *z, struct kap_str name)
+const struct kap_tz *kap_zones_find(struct kap_zones *z, struct kap_str name)
 {
     struct named *found = kap_map_get(z->named, name);
     if (!found && kap_map_len(z->named) < NAMES) {
         found = KAP_ARENA_NEW(z->arena, struct named);
-        found->is_known = resolve(z, name, found);
+        (void)resolve(z, name, found);
         kap_map_put(z->named, name, found);
     }
-    return found && found->is_known ? &found->zone : NULL;
+    return found ? found->zone : NULL;
 }
 
-const struct kap_zone *kap_zones_of_schedule(const struct kap_zones *z)
+const struct kap_tz *kap_zones_of_schedule(const struct kap_zones *z)
 {
-    return &z->of_schedule;
+    return z->of_schedule;
 }
 
 struct kap_zones *kap_zones_new(const struct kap_ical_component *calendars, const struct kap_tz *of_schedule,
@@ -219,7 +172,7 @@ struct kap_zones *kap_zones_new(const struct kap_ical_component *calendars, cons
 {
     struct kap_arena *arena = kap_arena_new_small();
     struct kap_zones *z = KAP_ARENA_NEW(arena, struct kap_zones);
-    *z = (struct kap_zones){ arena, kap_map_new(), kap_map_new(), { .tz = of_schedule }, .to_s = to_s };
+    *z = (struct kap_zones){ arena, kap_map_new(), kap_map_new(), of_schedule, .to_s = to_s };
     z->steps = steps;
     for (; calendars; calendars = calendars->next)
         for (struct kap_ical_component *c = calendars->children; c; c = c->next)
@@ -232,7 +185,7 @@ void kap_zones_free(struct kap_zones *z)
 {
     void *named;
     for (size_t i = 0; kap_map_next(z->named, &i, NULL, &named);)
-        kap_tz_free(((struct named *)named)->own);
+        kap_tz_free(((struct named *)named)->zone);
     kap_map_free(z->named);
     kap_map_free(z->definitions);
     kap_arena_free(z->arena);

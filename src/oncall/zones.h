@@ -6,23 +6,14 @@
 #include "oncall/ical.h"
 #include "base/tz.h"
 
-struct kap_zone; /* NULL is UTC */
 struct kap_zones;
 
 /* Rules of the calendar's own zones are followed up to `to_s`, and take of *steps as in recurrence.h. */
 struct kap_zones *kap_zones_new(const struct kap_ical_component *calendars, const struct kap_tz *of_schedule,
                                 int64_t to_s, int64_t *steps);
 void kap_zones_free(struct kap_zones *z);
-const struct kap_zone *kap_zones_of_schedule(const struct kap_zones *z);
+const struct kap_tz *kap_zones_of_schedule(const struct kap_zones *z);
 /* NULL: the name is unknown, or its definition is not understood. */
-const struct kap_zone *kap_zones_find(struct kap_zones *z, struct kap_str name);
-
-/* Instants are seconds since 1970-01-01 00:00 UTC. */
-int64_t kap_zone_local_s(const struct kap_zone *zone, int64_t instant_s);
-/* As in RFC 5545, section 3.3.5: a time that occurs twice is the first one, and one that the clocks skip has the offset
- * before the change. */
-int64_t kap_zone_instant_s(const struct kap_zone *zone, int64_t local_s);
-/* Instants before 1678 or after 2261 are the nearest one of these years. */
-int64_t kap_instant_ns(int64_t instant_s);
+const struct kap_tz *kap_zones_find(struct kap_zones *z, struct kap_str name);
 
 #endif

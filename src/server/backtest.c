@@ -126,7 +126,7 @@ static enum kap_status run(struct work *w, struct kap_error *err)
     struct kap_backtest b = { .registry = &registry,
                               .env = handler_env,
                               .env_ctx = w,
-                              .zone = &kap_zone_local,
+                              .zone = &kap_tz_local,
                               .now_ns = kap_clock_wall(&kap_clock_system),
                               .progress = show_progress,
                               .ctx = &b };

@@ -198,7 +198,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     struct kap_batches_options batches = { .engine = d->engine,
                                            .influxdb = d->influxdb,
                                            .clock = kap_engine_clock(d->engine),
-                                           .zone = &kap_zone_local,
+                                           .zone = &kap_tz_local,
                                            .run_once = run_once,
                                            .once_ctx = d->once,
                                            .store_events = store_events,
@@ -265,7 +265,7 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
                                                  .influxdb = d->influxdb,
                                                  .services = &d->services.api,
                                                  .clock = &kap_clock_system,
-                                                 .zone = &kap_zone_local,
+                                                 .zone = &kap_tz_local,
                                                  .dir = recordings,
                                                  .data_dir = d->data_dir };
     kap_daemon_begin(d, KAP_PART_REPLAYS);

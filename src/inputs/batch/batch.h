@@ -23,7 +23,7 @@ struct kap_batches_options {
     struct kap_engine *engine;
     struct kap_influxdb *influxdb;
     const struct kap_clock *clock;
-    const struct kap_zone *zone; /* of cron schedules */
+    const struct kap_tz *zone; /* of cron schedules */
     /* One replica of a task asks, and the others get its answer. NULL: each asks. */
     enum kap_once_end (*run_once)(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret);
     void *once_ctx;

@@ -10,7 +10,7 @@ struct kap_batch_source {
     const struct kap_query_flux *flux; /* NULL: InfluxQL */
     int64_t every_ns, offset_ns;
     bool align, is_past;
-    const struct kap_zone *zone;
+    const struct kap_tz *zone;
     struct kap_influxql *influxql;
     struct kap_cron *cron; /* NULL: every */
 };
@@ -59,7 +59,7 @@ static enum kap_status open_flux(struct kap_batch_source *s, struct kap_error *e
     return q->cron.n ? kap_cron_parse(q->cron, &s->cron, err) : KAP_OK;
 }
 
-enum kap_status kap_batch_source_new(const struct kap_graph_node *node, const struct kap_zone *zone,
+enum kap_status kap_batch_source_new(const struct kap_graph_node *node, const struct kap_tz *zone,
                                      struct kap_batch_source **ret, struct kap_error *err)
 {
     struct kap_batch_source *s = KAP_NEW(struct kap_batch_source);

@@ -15,7 +15,7 @@ bool kap_batch_source_is(const struct kap_graph_node *node); /* does the node qu
 /* All of a task that do, in the order in which recordings have them: the reference's. Owned array. */
 const struct kap_graph_node **kap_batch_source_nodes(const struct kap_graph *g, size_t *ret_n);
 /* Texts are the reference's; `zone` is for cron expressions. */
-enum kap_status kap_batch_source_new(const struct kap_graph_node *node, const struct kap_zone *zone,
+enum kap_status kap_batch_source_new(const struct kap_graph_node *node, const struct kap_tz *zone,
                                      struct kap_batch_source **ret, struct kap_error *err);
 void kap_batch_source_free(struct kap_batch_source *s); /* NULL is fine */
 /* Its ticks are in the past: now() in its InfluxQL is the time of the tick. */

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
+#include "base/tz.h"
 
 #define METHOD(name) \
     static bool name(struct kap_tcall *c, struct kap_tvalue self, const struct kap_tvalue *a, struct kap_tvalue *ret)
@@ -105,8 +106,11 @@ METHOD(time_add_date)
     at.day = 1;
     *ret = self;
     ret->i = (int64_t)((uint64_t)kap_civil_ns(&at) + (uint64_t)days * (uint64_t)(24 * KAP_HOUR));
-    if (self.local) /* the offset of then; an hour that is skipped is moved on */
-        ret->i -= kap_local(ret->i - kap_local(ret->i).ahead_s * KAP_S).ahead_s * KAP_S;
+    if (self.local) {
+        const int64_t local_s = floor_div(ret->i, KAP_S);
+        const int64_t ahead_s = local_s - kap_tz_to_utc(&kap_tz_local, local_s, KAP_TZ_LIKE_GO);
+        ret->i = (int64_t)((uint64_t)ret->i - (uint64_t)(ahead_s * KAP_S));
+    }
     return true;
 }
 

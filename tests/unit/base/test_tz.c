@@ -1,5 +1,5 @@
 /* Zones by name against the C library's own reading of the same files. */
-#include "seeded.h"
+#include "clock_changes.h"
 
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -44,6 +44,28 @@ TEST(changes_at_the_second)
     assert_int_equal(kap_tz_ahead_s(tz, spring), 7200);
     kap_tz_free(tz);
     assert_int_equal(kap_tz_ahead_s(NULL, spring), 0);
+}
+
+static void check_local_times(struct kap_random *r)
+{
+    const struct clock_change z = choose_clock_change(r);
+    const struct kap_tz_change c = z.change;
+    int64_t reached_s = c.at_s - DAY_S;
+    for (int64_t local_s = c.at_s + c.before_s - 9000; local_s < c.at_s + c.before_s + 9000; local_s += 300) {
+        while (kap_tz_to_local(z.zone, reached_s) < local_s)
+            reached_s += 300;
+        const bool exists = kap_tz_to_local(z.zone, reached_s) == local_s;
+        assert_int_equal(kap_tz_to_utc(z.zone, local_s, KAP_TZ_REACHED), reached_s);
+        assert_int_equal(kap_tz_to_utc(z.zone, local_s, KAP_TZ_RFC5545), exists ? reached_s : local_s - c.before_s);
+        assert_int_equal(kap_tz_to_local(z.zone, kap_tz_to_utc(z.zone, local_s, KAP_TZ_LIKE_GO)),
+                         exists ? local_s : local_s + c.after_s - c.before_s);
+    }
+    kap_tz_free(z.zone);
+}
+
+TEST(skipped_and_repeated_times_follow_the_choice)
+{
+    for_seeds(200, check_local_times);
 }
 
 TEST(what_is_no_zone_is_refused)

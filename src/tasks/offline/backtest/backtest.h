@@ -13,7 +13,7 @@
 
 struct kap_influxdb;    /* net/influxdb/influxdb.h */
 struct kap_handler_env; /* lang/pipeline/handler.h */
-struct kap_zone;        /* base/cron.h */
+struct kap_tz;          /* base/tz.h */
 
 #define KAP_BACKTEST_POINTS 50000000 /* read at most: a longer range is shortened */
 #define KAP_BACKTEST_LISTED 10000
@@ -63,7 +63,7 @@ struct kap_backtest {
     uint64_t cache_bytes;          /* that the folder may take */
     bool refresh;                  /* what it has is read again */
     uint64_t max_points;           /* 0: KAP_BACKTEST_POINTS */
-    const struct kap_zone *zone;   /* of cron schedules */
+    const struct kap_tz *zone;     /* of cron schedules */
     int64_t from_ns, to_ns;        /* INT64_MIN: with `data` all that there is */
     int64_t now_ns;
     const _Atomic bool *cancel; /* NULL: nothing ends it */

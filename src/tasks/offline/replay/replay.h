@@ -34,9 +34,9 @@ struct kap_replays_options {
     struct kap_influxdb *influxdb;
     const struct kap_services *services;
     const struct kap_clock *clock;
-    const struct kap_zone *zone; /* of cron schedules */
-    const char *dir;             /* of recordings; made when it is missing */
-    const char *data_dir;        /* of replay.db */
+    const struct kap_tz *zone; /* of cron schedules */
+    const char *dir;           /* of recordings; made when it is missing */
+    const char *data_dir;      /* of replay.db */
 };
 
 /* Recording files in `dir` that nothing is known of become recordings. */

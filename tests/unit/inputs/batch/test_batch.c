@@ -80,7 +80,7 @@ static void open_all(const char *script, const struct server_answer *answers, si
     kap_tick_script_free(s);
     const struct kap_task_options o = { .id = KAP_STR("t"), .graph = t.graph, .dbrps = &dbrp, .ndbrps = 1 };
     OK(kap_engine_start(t.engine, &o, &err), &err);
-    const struct kap_batches_options bo = { t.engine, t.db, &test_clock, &kap_zone_utc, { .run = run_here } };
+    const struct kap_batches_options bo = { t.engine, t.db, &test_clock, NULL, { .run = run_here } };
     has_begun = false;
     t.batches = kap_batches_new(&bo);
     OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, atomic_load(&now_ns), (struct kap_batch_past){ 0 },
@@ -223,8 +223,8 @@ TEST(a_restart_with_a_slower_clock_repeats_no_query)
     atomic_store(&now_ns, at("2020-01-01T00:00:08Z"));
     open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
     kap_batches_free(t.batches);
-    t.batches = kap_batches_new(&(struct kap_batches_options){ t.engine, t.db, &test_clock, &kap_zone_utc,
-                                                               .done_ns = at("2020-01-01T00:00:10Z") });
+    t.batches = kap_batches_new(
+        &(struct kap_batches_options){ t.engine, t.db, &test_clock, NULL, .done_ns = at("2020-01-01T00:00:10Z") });
     OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, 0, (struct kap_batch_past){ .is_restart = true },
                          &err),
        &err);

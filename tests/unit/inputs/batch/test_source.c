@@ -17,7 +17,7 @@ static struct kap_batch_source *source(void (*setup)(struct kap_query *q))
     q->text = KAP_STR("SELECT v FROM d.r.m");
     q->period_ns = INT64_C(600) * 1000000000;
     setup(q);
-    OK(kap_batch_source_new(node, &kap_zone_utc, &s, &err), &err);
+    OK(kap_batch_source_new(node, NULL, &s, &err), &err);
     return s;
 }
 

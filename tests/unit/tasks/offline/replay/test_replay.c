@@ -63,7 +63,6 @@ static void open_service(void)
                                                  .influxdb = t.influxdb,
                                                  .services = &t.services,
                                                  .clock = &clock_of_test,
-                                                 .zone = &kap_zone_utc,
                                                  .dir = t.dir,
                                                  .data_dir = t.dir };
     OK(kap_replays_new(&options, &t.replays, &err), &err);
