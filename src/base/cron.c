@@ -391,3 +391,13 @@ bool kap_cron_next(const struct kap_cron *c, const struct kap_tz *zone, int64_t 
         *ret_ns = next_s * KAP_S;
     return next_s != NEVER;
 }
+
+bool kap_cron_find_fixed_time(const struct kap_cron *c, const struct kap_tz *zone, int64_t due_s, int64_t *ret_local_s)
+{
+    for (int hour = next_bit(c->bits[HOUR], 0); hour >= 0; hour = next_bit(c->bits[HOUR], hour + 1))
+        if (is_interval(c, hour))
+            return false;
+    const bool is_skipped = find_skipped(c, zone, due_s, kap_tz_ahead_s(zone, kap_instant_ns(due_s))) == due_s;
+    *ret_local_s = due_s + kap_tz_ahead_s(zone, kap_instant_ns(is_skipped ? due_s - DAY_S : due_s));
+    return true;
+}

@@ -18,5 +18,8 @@ void kap_cron_free(struct kap_cron *c); /* NULL is fine */
  * A time that the clocks skip is due later by the gap. In an hour that they repeat, a fixed time of day is due once, and
  * intervals continue. */
 bool kap_cron_next(const struct kap_cron *c, const struct kap_tz *zone, int64_t after_ns, int64_t *ret_ns);
+/* The local time for which an instant of kap_cron_next() is due, also if the clocks have skipped that time. False: the
+ * expression has intervals, not only fixed times of day. */
+bool kap_cron_find_fixed_time(const struct kap_cron *c, const struct kap_tz *zone, int64_t due_s, int64_t *ret_local_s);
 
 #endif

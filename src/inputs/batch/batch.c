@@ -367,7 +367,7 @@ static void run_due(struct kap_batches *b, int64_t now_ns)
 {
     struct asker *a = kap_heap_pop(&b->schedule);
     uint64_t left_out;
-    const int64_t tick_ns = kap_batch_source_catch_up(a->source, a->anchor_ns, a->tick_ns, now_ns, &left_out);
+    const int64_t tick_ns = kap_batch_source_catch_up(a->source, a->tick_ns, now_ns, &left_out);
     a->place = SIZE_MAX;
     a->busy = true;
     pass_watch(b);

@@ -1,5 +1,6 @@
 #include "inputs/batch/source.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
 #include "net/influxdb/flux.h"
 #include "stream/nodes/query_flux.h"
@@ -12,10 +13,16 @@ struct kap_batch_source {
     bool align, is_past;
     const struct kap_tz *zone;
     struct kap_influxql *influxql;
-    struct kap_cron *cron; /* NULL: every */
+    struct kap_cron *cron;     /* NULL: every */
+    bool counts_days;          /* The period is a number of calendar days. */
+    struct kap_tz *query_zone; /* of these days; NULL: `zone` */
 };
 
-enum { LATE_TICKS = 10 };
+struct range {
+    int64_t start_ns, stop_ns;
+};
+
+enum { LATE_TICKS = 10, DAY_S = 86400 };
 #define LATE_NS INT64_C(60000000000)
 
 /* A batch is dated by its rows, not by its query. */
@@ -46,6 +53,10 @@ static enum kap_status open_query(struct kap_batch_source *s, struct kap_error *
     s->offset_ns = q->offset_ns;
     s->align = q->align;
     KAP_TRY(kap_query_parse(q, &s->influxql, err));
+    const struct kap_str zone = kap_influxql_get_zone(s->influxql);
+    s->counts_days = zone.n && q->cron.n && q->period_ns > 0 && q->period_ns % (DAY_S * KAP_S) == 0;
+    if (s->counts_days) /* The parser has refused unknown names, except "Local" and on a system without zone files. */
+        (void)kap_tz_new(zone, &s->query_zone, NULL);
     return q->cron.n ? kap_cron_parse(q->cron, &s->cron, err) : KAP_OK;
 }
 
@@ -80,6 +91,7 @@ void kap_batch_source_free(struct kap_batch_source *s)
         return;
     kap_influxql_free(s->influxql);
     kap_cron_free(s->cron);
+    kap_tz_free(s->query_zone);
     kap_free(s);
 }
 
@@ -129,24 +141,62 @@ bool kap_batch_source_due(const struct kap_batch_source *s, int64_t anchor_ns, i
     return true;
 }
 
-int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t anchor_ns, int64_t due_ns, int64_t now_ns,
-                                  uint64_t *left_out)
+/* The ticks of cron have no fixed distance, so they are counted. */
+static int64_t catch_up_cron(const struct kap_batch_source *s, int64_t due_ns, int64_t now_ns, uint64_t *left_out)
 {
-    int64_t tick_ns = due_ns, ticks_ns;
-    *left_out = 0;
-    if (__builtin_mul_overflow(s->every_ns, LATE_TICKS, &ticks_ns))
-        return tick_ns;
-    const int64_t oldest_ns = now_ns - KAP_MAX(ticks_ns, LATE_NS);
-    if (!s->cron && tick_ns < oldest_ns) { /* not one by one through a long pause */
-        *left_out = (uint64_t)((oldest_ns - tick_ns) / s->every_ns);
-        tick_ns += (int64_t)*left_out * s->every_ns;
-    }
-    for (int64_t next_ns; tick_ns < oldest_ns && kap_batch_source_due(s, anchor_ns, tick_ns, &next_ns); ++*left_out) {
-        if (next_ns > now_ns) /* the latest is asked for, however long ago it was */
+    int64_t latest_ns[LATE_TICKS] = { due_ns }, tick_ns = due_ns; /* a ring */
+    for (uint64_t n = 1; latest_ns[*left_out % LATE_TICKS] < now_ns - LATE_NS; n++) {
+        if (!kap_cron_next(s->cron, s->zone, tick_ns, &tick_ns) || tick_ns > now_ns)
             break;
-        tick_ns = next_ns;
+        latest_ns[n % LATE_TICKS] = tick_ns;
+        *left_out += n >= LATE_TICKS;
     }
-    return tick_ns;
+    return latest_ns[*left_out % LATE_TICKS];
+}
+
+int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t due_ns, int64_t now_ns, uint64_t *left_out)
+{
+    int64_t ticks_ns;
+    *left_out = 0;
+    if (s->cron)
+        return catch_up_cron(s, due_ns, now_ns, left_out);
+    if (__builtin_mul_overflow(s->every_ns, LATE_TICKS, &ticks_ns))
+        return due_ns;
+    const int64_t oldest_ns = now_ns - KAP_MAX(ticks_ns, LATE_NS);
+    if (due_ns < oldest_ns)
+        *left_out = (uint64_t)((oldest_ns - due_ns - 1) / s->every_ns + 1);
+    return due_ns + (int64_t)*left_out * s->every_ns;
+}
+
+/* For a fixed time of day, offset and period count on the clocks of the schedule, so that each range begins where an
+ * earlier one has ended. Days of another zone in tz() count if the range ends at midnight there, or slides in intervals. */
+static struct range find_calendar_range(const struct kap_batch_source *s, int64_t tick_ns)
+{
+    const struct kap_tz *zone = s->query_zone ? s->query_zone : s->zone;
+    const int64_t offset_s = s->offset_ns / KAP_S, fraction_ns = s->offset_ns % KAP_S;
+    int64_t fixed_s = 0;
+    const bool is_fixed = kap_cron_find_fixed_time(s->cron, s->zone, tick_ns / KAP_S, &fixed_s);
+    const int64_t stop_s = is_fixed ? kap_tz_to_utc(s->zone, fixed_s - offset_s, KAP_TZ_REACHED)
+                                    : tick_ns / KAP_S - offset_s;
+    int64_t local_s = kap_tz_to_local(zone, stop_s);
+    const bool is_midnight = local_s / DAY_S != kap_tz_to_local(zone, stop_s - 1) / DAY_S;
+    if (is_fixed && (!is_midnight || kap_tz_to_local(s->zone, stop_s) == local_s)) {
+        zone = s->zone;
+        local_s = fixed_s - offset_s;
+    } else if (is_midnight) {
+        local_s -= local_s % DAY_S; /* The clocks may have skipped 00:00. */
+    }
+    const int64_t start_s = kap_tz_to_utc(zone, local_s - s->query->period_ns / KAP_S, KAP_TZ_REACHED);
+    return (struct range){ kap_instant_ns(start_s) - fraction_ns, kap_instant_ns(stop_s) - fraction_ns };
+}
+
+/* Flux names its start itself. */
+static struct range find_range(const struct kap_batch_source *s, int64_t tick_ns)
+{
+    if (s->counts_days)
+        return find_calendar_range(s, tick_ns);
+    const int64_t stop_ns = tick_ns - s->offset_ns;
+    return (struct range){ stop_ns - (s->query ? s->query->period_ns : 0), stop_ns };
 }
 
 int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anchor_ns, int64_t tick_ns)
@@ -154,19 +204,21 @@ int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anch
     int64_t next_ns;
     if (has_own_times(s) || !kap_batch_source_due(s, anchor_ns, tick_ns, &next_ns))
         next_ns = tick_ns;
-    return next_ns - s->offset_ns;
+    const struct range r = find_range(s, next_ns);
+    /* `trickle` subtracts the period to get the oldest point to come, also before a day of 25 hours. */
+    return s->counts_days ? KAP_MIN(r.stop_ns, r.start_ns + s->query->period_ns) : r.stop_ns;
 }
 
 int64_t kap_batch_source_text(const struct kap_batch_source *s, int64_t tick_ns, struct kap_buf *out)
 {
-    const int64_t stop_ns = tick_ns - s->offset_ns;
+    const struct range r = find_range(s, tick_ns);
     if (s->query && s->is_past)
-        kap_influxql_print_at(s->influxql, stop_ns - s->query->period_ns, stop_ns, tick_ns, out);
+        kap_influxql_print_at(s->influxql, r.start_ns, r.stop_ns, tick_ns, out);
     else if (s->query)
-        kap_influxql_print(s->influxql, stop_ns - s->query->period_ns, stop_ns, out);
+        kap_influxql_print(s->influxql, r.start_ns, r.stop_ns, out);
     else
         kap_buf_add(out, s->flux->text);
-    return stop_ns;
+    return r.stop_ns;
 }
 
 enum kap_status kap_batch_source_ask(const struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
@@ -219,7 +271,7 @@ enum kap_status kap_batch_source_read(const struct kap_batch_source *s, struct k
 
 int64_t kap_batch_source_time(const struct kap_batch_source *s, int64_t tick_ns)
 {
-    return s->flux ? tick_ns : tick_ns - s->offset_ns;
+    return s->flux ? tick_ns : find_range(s, tick_ns).stop_ns;
 }
 
 void kap_batch_source_stamp(const struct kap_batch_source *s, int64_t tick_ns, struct kap_block *block)

@@ -35,8 +35,7 @@ bool kap_batch_source_next(const struct kap_batch_source *s, int64_t after_ns, i
 bool kap_batch_source_due(const struct kap_batch_source *s, int64_t anchor_ns, int64_t after_ns, int64_t *ret_ns);
 /* The tick to ask for now that due_ns has come: that one, or when it is longer ago than ten ticks and a minute, the first that
  * is not. *left_out: how many lie between. */
-int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t anchor_ns, int64_t due_ns, int64_t now_ns,
-                                  uint64_t *left_out);
+int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t due_ns, int64_t now_ns, uint64_t *left_out);
 /* Once a tick was answered: no batch that is older than this comes any more. */
 int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anchor_ns, int64_t tick_ns);
 /* The text of a tick's query; returns where its range ends. */

@@ -45,6 +45,8 @@ enum kap_status kap_influxql_group_by(struct kap_influxql *q, const struct kap_i
 bool kap_influxql_grouped_by_time(const struct kap_influxql *q);
 bool kap_influxql_writes(const struct kap_influxql *q);      /* SELECT .. INTO */
 bool kap_influxql_only_counts(const struct kap_influxql *q); /* each column is a count() */
+/* The name in its tz(), or empty. Borrowed from q. */
+struct kap_str kap_influxql_get_zone(const struct kap_influxql *q);
 /* False: it reads several measurements, or names them by a regular expression. Borrowed from q. */
 bool kap_influxql_measurement(const struct kap_influxql *q, struct kap_str *ret);
 struct kap_influxql_column {

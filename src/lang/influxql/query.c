@@ -17,6 +17,11 @@ bool kap_influxql_grouped_by_time(const struct kap_influxql *q)
     return false;
 }
 
+struct kap_str kap_influxql_get_zone(const struct kap_influxql *q)
+{
+    return q->select->zone;
+}
+
 bool kap_influxql_writes(const struct kap_influxql *q)
 {
     return q->select->target != NULL;

@@ -184,7 +184,9 @@ static enum kap_status set_fill(void *config, struct kap_arena *arena, const str
 
 static const struct kap_prop props[] = {
     KAP_PROP_AT(DURATION, struct kap_query, period_ns, "period", NULL,
-                "The time range of a query: from now - offset - period to now - offset. Required."),
+                "The time range of a query: from now - offset - period to now - offset. Required. With cron, and "
+                "tz() in the query, whole days are calendar days, which may have 23 or 25 hours. The schedule stays in "
+                "the zone of the server."),
     KAP_PROP_AT(DURATION, struct kap_query, every_ns, "every", NULL,
                 "The time between queries. Exclusive with cron; one of the two is needed. If InfluxDB is slow or "
                 "unavailable, or the server was down, missed queries are made later: the latest ten, or those of the "
@@ -198,7 +200,9 @@ static const struct kap_prop props[] = {
                 "their length."),
     KAP_PROP_AT(STRING, struct kap_query, cron, "cron", NULL,
                 "The times of queries in cron's format, in local time. Exclusive with every. */5 * * * * is every five "
-                "minutes. A sixth field is the year; with seven fields the first one is the second."),
+                "minutes. A sixth field is the year; with seven fields the first one is the second. "
+                "Missed queries are made later, as with every. When the clocks change, intervals continue, and a fixed "
+                "time of day is due once: a skipped 02:30 at 03:30."),
     KAP_PROP_AT(DURATION, struct kap_query, offset_ns, "offset", NULL,
                 "How far before now the time range ends, so that late data can arrive. 0s by default."),
     { .kind = KAP_PROP_CALL,

@@ -37,7 +37,9 @@ static const struct kap_prop props[] = {
                 "Queries at multiples of every, instead of counting from the start of the task."),
     KAP_PROP_AT(STRING, struct kap_query_flux, cron, "cron", NULL,
                 "The times of queries in cron's format, in local time. Exclusive with every. */5 * * * * is every five "
-                "minutes. A sixth field is the year; with seven fields the first one is the second."),
+                "minutes. A sixth field is the year; with seven fields the first one is the second. "
+                "Missed queries are made later, as with every. When the clocks change, intervals continue, and a fixed "
+                "time of day is due once: a skipped 02:30 at 03:30."),
     KAP_PROP_AT(DURATION, struct kap_query_flux, offset_ns, "offset", NULL,
                 "How far in the past now() of the query is, so that late data can arrive. 0s by default."),
     KAP_ABSENT_PROP(struct kap_query_flux),

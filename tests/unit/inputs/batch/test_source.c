@@ -1,11 +1,12 @@
 #include "inputs/batch/source.h"
 #include "base/gotime.h"
+#include "base/mem.h"
 #include "stream/nodes/nodes.h"
-#include "test.h"
+#include "clock_changes.h"
 
 static struct kap_graph *graph;
 
-static struct kap_batch_source *source(void (*setup)(struct kap_query *q))
+static struct kap_batch_source *open_source(const struct kap_query *q, const struct kap_tz *zone)
 {
     struct kap_graph_node *root, *node;
     struct kap_batch_source *s;
@@ -13,12 +14,16 @@ static struct kap_batch_source *source(void (*setup)(struct kap_query *q))
     graph = kap_graph_new(KAP_TASK_BATCH);
     OK(kap_graph_add(graph, NULL, &kap_node_batch, &root, &err), &err);
     OK(kap_graph_add(graph, root, &kap_node_query, &node, &err), &err);
-    struct kap_query *q = node->config;
-    q->text = KAP_STR("SELECT v FROM d.r.m");
-    q->period_ns = INT64_C(600) * 1000000000;
-    setup(q);
-    OK(kap_batch_source_new(node, NULL, &s, &err), &err);
+    *(struct kap_query *)node->config = *q;
+    OK(kap_batch_source_new(node, zone, &s, &err), &err);
     return s;
+}
+
+static struct kap_batch_source *source(void (*setup)(struct kap_query *q))
+{
+    struct kap_query q = { .text = KAP_STR("SELECT v FROM d.r.m"), .period_ns = 10 * KAP_MINUTE };
+    setup(&q);
+    return open_source(&q, NULL);
 }
 
 static void done(struct kap_batch_source *s)
@@ -109,4 +114,109 @@ TEST(queries_stay_within_the_databases_of_the_task)
 int main(void)
 {
     return run_all_tests(NULL, NULL);
+}
+
+static void check_catching_up(struct kap_random *r)
+{
+    static const struct {
+        const char *cron;
+        int64_t every_ns;
+    } schedules[] = { { "*/2 * * * * * *", 2 * KAP_S },
+                      { "*/5 * * * *", 5 * KAP_MINUTE },
+                      { "*/15 * * * *", 15 * KAP_MINUTE } };
+    const struct clock_change z = choose_clock_change(r);
+    const size_t i = kap_random_below(r, KAP_COUNT(schedules));
+    const int64_t every_ns = schedules[i].every_ns, missed = 1 + (int64_t)kap_random_below(r, 50);
+    const int64_t due_ns = z.change.at_s * KAP_S - (int64_t)kap_random_below(r, 30) * every_ns;
+    const int64_t want = KAP_MAX(missed - KAP_MAX(10, KAP_MINUTE / every_ns), 0);
+    const struct kap_str text = KAP_STR("SELECT v FROM d.r.m");
+    const struct kap_query queries[] = { { .text = text, .cron = kap_str(schedules[i].cron) },
+                                         { .text = text, .every_ns = every_ns, .align = true } };
+    for (size_t k = 0; k < KAP_COUNT(queries); k++) {
+        struct kap_batch_source *s = open_source(&queries[k], z.zone);
+        uint64_t left_out;
+        assert_int_equal(kap_batch_source_catch_up(s, due_ns, due_ns + missed * every_ns - KAP_S, &left_out),
+                         due_ns + want * every_ns);
+        assert_int_equal(left_out, want);
+        done(s);
+    }
+    kap_tz_free(z.zone);
+}
+
+TEST(cron_and_every_make_up_for_ten_ticks_or_a_minute)
+{
+    for_seeds(200, check_catching_up);
+}
+
+/* The time behind `comparison` in the query of a tick. */
+static int64_t read_bound(const struct kap_batch_source *s, int64_t tick_ns, const char *comparison)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_batch_source_text(s, tick_ns, &text);
+    char *time = strchr(strstr(text.p, comparison), '\'') + 1;
+    *strchr(time, '\'') = '\0';
+    return at(time);
+}
+
+static void check_daily_ranges(struct kap_random *r)
+{
+    const struct clock_change z = choose_clock_change(r);
+    const int minute = 30 * (int)kap_random_below(r, 8), days = 1 + (int)kap_random_below(r, 3);
+    const bool ends_at_midnight = kap_random_below(r, 2);
+    KAP_AUTO_FREE char *text = kap_asprintf("SELECT v FROM d.r.m tz('%s')", ONE_OF(r, z.name, z.name, "Local"));
+    KAP_AUTO_FREE char *cron = kap_asprintf("%d %d * * *", minute % 60, minute / 60);
+    const int64_t offset_s = (ends_at_midnight ? minute * 60 : 0) + (int64_t)kap_random_below(r, 2) * DAY_S;
+    const struct kap_query q = {
+        .text = kap_str(text), .cron = kap_str(cron), .period_ns = days * DAY_S * KAP_S, .offset_ns = offset_s * KAP_S
+    };
+    struct kap_batch_source *s = open_source(&q, z.zone);
+    int64_t tick_ns = (z.change.at_s - 5 * DAY_S) * KAP_S, stops_ns[11];
+    for (int i = 0; i < (int)KAP_COUNT(stops_ns); i++) {
+        const int64_t progress_ns = kap_batch_source_progress(s, 0, tick_ns);
+        assert_true(kap_batch_source_next(s, tick_ns, &tick_ns));
+        const int64_t start_ns = read_bound(s, tick_ns, ">="), stop_ns = stops_ns[i] = read_bound(s, tick_ns, "<");
+        assert_true(stop_ns <= tick_ns && progress_ns <= stop_ns && progress_ns - q.period_ns <= start_ns);
+        assert_int_equal(kap_batch_source_time(s, tick_ns), stop_ns);
+        if (i >= days)
+            assert_int_equal(start_ns, stops_ns[i - days]);
+        if (ends_at_midnight)
+            assert_int_equal(kap_tz_to_local(z.zone, stop_ns / KAP_S) / DAY_S,
+                             kap_tz_to_local(z.zone, stop_ns / KAP_S - 1) / DAY_S + 1);
+    }
+    done(s);
+    kap_tz_free(z.zone);
+}
+
+TEST(daily_ranges_are_calendar_days_without_gap_or_overlap)
+{
+    for_seeds(500, check_daily_ranges);
+}
+
+TEST(calendar_days_need_a_zone_and_whole_days)
+{
+    static const struct {
+        const char *server, *tz, *cron, *tick;
+        int period_h, want_h;
+    } cases[] = {
+        { "Europe/Berlin", "tz('Europe/Berlin')", "0 0 * * 1", "2026-03-29T22:00:00Z", 168, 167 },
+        { "Europe/Berlin", "tz('Europe/Berlin')", "0 0 * * *", "2026-03-29T22:00:00Z", 36, 36 },
+        { "Europe/Berlin", "", "0 0 * * *", "2026-03-29T22:00:00Z", 24, 24 },
+        { "UTC", "tz('America/New_York')", "0 5 * * *", "2026-11-02T05:00:00Z", 24, 25 },
+        { "UTC", "tz('America/Santiago')", "0 * * * *", "2023-09-03T04:00:00Z", 24, 24 }, /* 00:00 is skipped */
+        { "UTC", "tz('Europe/Berlin')", "0 * * * *", "2026-03-29T12:00:00Z", 24, 23 },
+        { "UTC", "tz('Europe/Berlin')", "0 12 * * *", "2026-03-29T12:00:00Z", 24, 24 }, /* 23 would leave a gap */
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_tz *zone;
+        struct kap_error err;
+        OK(kap_tz_new(kap_str(cases[i].server), &zone, &err), &err);
+        KAP_AUTO_FREE char *text = kap_asprintf("SELECT v FROM d.r.m %s", cases[i].tz);
+        const struct kap_query q = { .text = kap_str(text),
+                                     .cron = kap_str(cases[i].cron),
+                                     .period_ns = cases[i].period_h * KAP_HOUR };
+        struct kap_batch_source *s = open_source(&q, zone);
+        assert_int_equal(read_bound(s, at(cases[i].tick), ">="), at(cases[i].tick) - cases[i].want_h * KAP_HOUR);
+        done(s);
+        kap_tz_free(zone);
+    }
 }
