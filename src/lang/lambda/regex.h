@@ -2,6 +2,7 @@
  * What Go accepts and PCRE2 spells differently is translated; what Go refuses (look-around, back-references, possessive
  * quantifiers, repeat counts over 1000..) is refused here with Go's message. No pattern can hang: what takes PCRE2 too
  * many steps is matched by RE2, in linear time and with the same result.
+ * RE2 alone would be simpler, but with it a task that calls regexReplace takes up to three times the processor time.
  * Ownership: shared, counted. Threads: all (match data is per thread). */
 #ifndef KAP_LANG_LAMBDA_REGEX_H
 #define KAP_LANG_LAMBDA_REGEX_H

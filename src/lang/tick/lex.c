@@ -3,9 +3,8 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "lang/lambda/regex.h"
 
-#define PCRE2_CODE_UNIT_WIDTH 8
-#include <pcre2.h>
 #include <pthread.h>
 
 #define RUNE_END UINT32_MAX
@@ -62,30 +61,25 @@ static bool is_space(uint32_t r)
            (r >= 0x2000 && r <= 0x200A) || r == 0x2028 || r == 0x2029 || r == 0x202F || r == 0x205F || r == 0x3000;
 }
 
-/* Letters and digits beyond ASCII are what Unicode says (categories L and Nd), which PCRE2 knows. */
+/* Letters and digits beyond ASCII are what Unicode says (categories L and Nd). */
 static pthread_once_t classes_once = PTHREAD_ONCE_INIT;
-static pcre2_code *letter, *letter_or_digit;
+static struct kap_regex *letter, *letter_or_digit;
 
 static void compile_classes(void)
 {
-    int code;
-    PCRE2_SIZE at;
-    letter = pcre2_compile((PCRE2_SPTR) "^\\p{L}", PCRE2_ZERO_TERMINATED, PCRE2_UTF, &code, &at, NULL);
-    letter_or_digit = pcre2_compile((PCRE2_SPTR) "^[\\p{L}\\p{Nd}]", PCRE2_ZERO_TERMINATED, PCRE2_UTF, &code, &at,
-                                    NULL);
+    (void)kap_regex_new(KAP_STR("\\pL"), &letter, NULL);
+    (void)kap_regex_new(KAP_STR("[\\pL\\p{Nd}]"), &letter_or_digit, NULL);
 }
 
-static bool in_class(uint32_t r, pcre2_code *const *class)
+static bool in_class(uint32_t r, struct kap_regex *const *class)
 {
     char utf8[4];
     if (r > 0x10ffff) /* the end */
         return false;
     const size_t n = kap_utf8_encode(r, utf8);
     pthread_once(&classes_once, compile_classes);
-    pcre2_match_data *match = *class ? pcre2_match_data_create(1, NULL) : NULL;
-    const bool in = match && pcre2_match(*class, (PCRE2_SPTR)utf8, n, 0, 0, match, NULL) > 0;
-    pcre2_match_data_free(match);
-    return in;
+    bool in = false;
+    return *class && kap_regex_match(*class, kap_strn(utf8, n), &in, NULL) == KAP_OK && in;
 }
 
 static bool is_digit(uint32_t r)

@@ -1,11 +1,10 @@
 /* Serf's queries: passed on and acknowledged for stock members; the internal ones are answered. Two of them matter
  * to others' lives: without an answer to _serf_conflict a stock agent exits after a spurious name conflict, and key
  * commands succeed only when every member answers. */
-#define PCRE2_CODE_UNIT_WIDTH 8
+#include "lang/lambda/regex.h"
 #include "net/gossip/swim_impl.h"
 
 #include "base/base64.h"
-#include <pcre2.h>
 
 enum { RESPONSE_BYTES = 1024 };
 
@@ -21,23 +20,16 @@ static bool node_listed(const struct kap_swim *s, struct kap_str list)
     return false;
 }
 
-/* Somewhere in the text. The expression comes from outside: bounded work, no match on any error. */
+/* Searches the text, with Go's syntax as Serf does. An expression with an error matches nothing. */
 static bool regex_matches(struct kap_str expr, struct kap_str text)
 {
-    int code;
-    PCRE2_SIZE at;
-    pcre2_code *re = pcre2_compile((PCRE2_SPTR)expr.p, expr.n, PCRE2_DOLLAR_ENDONLY, &code, &at, NULL);
-    if (!re)
+    struct kap_regex *re;
+    bool found = false;
+    if (kap_regex_new(expr, &re, NULL) != KAP_OK)
         return false;
-    pcre2_match_context *limits = pcre2_match_context_create(NULL);
-    pcre2_match_data *data = pcre2_match_data_create(1, NULL);
-    pcre2_set_match_limit(limits, 100000);
-    pcre2_set_depth_limit(limits, 1000);
-    const int found = pcre2_match(re, (PCRE2_SPTR)text.p, text.n, 0, 0, data, limits);
-    pcre2_match_data_free(data);
-    pcre2_match_context_free(limits);
-    pcre2_code_free(re);
-    return found >= 0;
+    const enum kap_status status = kap_regex_match(re, text, &found, NULL);
+    kap_regex_unref(re);
+    return status == KAP_OK && found;
 }
 
 static bool tag_matches(const struct kap_swim *s, struct kap_str body)
