@@ -80,7 +80,7 @@ static void open_all(const char *script, const struct server_answer *answers, si
     kap_tick_script_free(s);
     const struct kap_task_options o = { .id = KAP_STR("t"), .graph = t.graph, .dbrps = &dbrp, .ndbrps = 1 };
     OK(kap_engine_start(t.engine, &o, &err), &err);
-    const struct kap_batches_options bo = { t.engine, t.db, &test_clock, NULL, { .run = run_here } };
+    const struct kap_batches_options bo = { t.engine, t.db, &test_clock, NULL, run_here };
     has_begun = false;
     t.batches = kap_batches_new(&bo);
     OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, atomic_load(&now_ns), (struct kap_batch_past){ 0 },
