@@ -3,9 +3,7 @@
 #ifndef KAP_BASE_ESCAPE_H
 #define KAP_BASE_ESCAPE_H
 
-#include "base/base64.h"
 #include "base/buf.h"
-#include "base/percent.h"
 
 #ifdef __SSE2__
 #include <emmintrin.h>

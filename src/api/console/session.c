@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "base/version.h"
 #include "cluster/membership/cluster_api.h"
 #include "config/config.h"
@@ -81,7 +82,8 @@ static void show_me(void *ctx, struct kap_request *rq)
 static void set_cookie(const struct kap_api *api, struct kap_request *rq, const char *value, int64_t lasts_ns)
 {
     const struct kap_config_http *http = http_config(api);
-    const bool secure = http && (http->https_enabled || kap_str_has_prefix(http->console_url, KAP_STR("https://")));
+    const bool secure = http && (http->https_enabled ||
+                                 kap_str_is_nocase(kap_url_split(kap_str_trim(http->console_url)).scheme, "https"));
     kap_reply_cookie(rq, kap_arena_printf(kap_request_arena(rq),
                                           KAP_SESSION_COOKIE "=%s; Path=/; Max-Age=%lld; HttpOnly; SameSite=Strict%s",
                                           value, (long long)(lasts_ns / KAP_S), secure ? "; Secure" : ""));

@@ -4,10 +4,10 @@
 #include "api/v1/proxy_rpc.h"
 #include "api/v1/resource.h"
 
-#include "base/escape.h"
 #include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "stream/engine/watched.h"
 #include "tasks/task.h"
 #include "api/console/routes.h"

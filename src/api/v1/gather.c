@@ -2,9 +2,9 @@
 
 #include "api/v1/ask.h"
 #include "api/v1/resource.h"
-#include "base/escape.h"
 #include "base/gotime.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "cluster/membership/cluster_api.h"
 #include "cluster/membership/peers.h"
 

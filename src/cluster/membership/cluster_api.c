@@ -1,5 +1,6 @@
 /* What other threads ask of the cluster: operators' commands, the list of members, figures. */
 #include "cluster/membership/cluster_impl.h"
+#include "base/address.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/shadow.h"
@@ -157,13 +158,13 @@ bool kap_cluster_has_removed(struct kap_cluster *c, struct kap_str member_id)
 static void name_port(struct kap_str address, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
+    const struct kap_address parts = kap_address_split(address);
     const struct kap_http_request rq = { .method = "GET",
                                          .url = kap_str(
                                              kap_arena_printf(arena, "http://%.*s/health", KAP_STR_ARG(address))),
                                          .timeout_ns = 2 * KAP_S };
     struct kap_http_reply reply;
-    if (!colon)
+    if (!parts.has_port)
         return;
     kap_http_client_request(&rq, &reply, arena);
     json_t *who = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
@@ -171,7 +172,7 @@ static void name_port(struct kap_str address, struct kap_error *err)
     const char *is = json_string_value(json_object_get(who, "port"));
     if (port > 0)
         kap_fail(err, KAP_EINVAL, "%.*s is the port of %s: members are added by their RPC port, here %.*s:%d",
-                 KAP_STR_ARG(address), is ? is : "the HTTP API", (int)(colon - address.p), address.p, (int)port);
+                 KAP_STR_ARG(address), is ? is : "the HTTP API", KAP_STR_ARG(parts.host), (int)port);
     json_decref(who);
 }
 

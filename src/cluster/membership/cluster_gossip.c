@@ -1,10 +1,11 @@
 /* The cluster's end at gossip: what it hears, the keys it uses, its ports. */
 #include "cluster/membership/cluster_impl.h"
+#include "base/base64.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "protocol/members/keyring.h"
+#include <openssl/crypto.h>
 #include <netinet/in.h>
-#include <openssl/evp.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -153,19 +154,13 @@ struct kap_str kap_cluster_free_port(struct kap_arena *arena)
 
 static enum kap_status read_key(struct kap_str text, struct kap_seal *seal, struct kap_error *err)
 {
-    unsigned char bytes[64];
-    char padded[65] = "";
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
     if (text.n == 0 || text.n > 64)
         return kap_fail(err, KAP_EINVAL, "[cluster] gossip-keys: a key is base64 of 16, 24 or 32 bytes");
-    memcpy(padded, text.p, text.n);
-    int n = EVP_DecodeBlock(bytes, (const unsigned char *)padded, (int)text.n);
-    for (size_t i = text.n; n > 0 && i > 0 && padded[i - 1] == '='; i--)
-        n--;
-    if (n < 0)
+    if (!kap_base64_decode(&key, kap_str_trim(text)))
         return kap_fail(err, KAP_EINVAL, "[cluster] gossip-keys: a key is not valid base64");
-    const enum kap_status status = kap_seal_add_key(seal, kap_strn((const char *)bytes, (size_t)n), err);
-    OPENSSL_cleanse(bytes, sizeof bytes);
-    OPENSSL_cleanse(padded, sizeof padded);
+    const enum kap_status status = kap_seal_add_key(seal, kap_buf_str(&key), err);
+    OPENSSL_cleanse(key.p, key.n);
     return status == KAP_OK ? KAP_OK : kap_wrap(err, "[cluster] gossip-keys");
 }
 

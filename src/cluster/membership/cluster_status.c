@@ -1,12 +1,14 @@
 /* How the cluster looks from here: what the API shows of it beyond the list of members. */
 #include "cluster/membership/cluster_impl.h"
+#include "base/address.h"
+#include "base/base64.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "base/timeouts.h"
 #include "protocol/members/keyring.h"
-#include <openssl/evp.h>
+#include <openssl/crypto.h>
 #include <stdio.h>
 
 /* Work on the loop that writes into what the waiting caller holds. */
@@ -186,12 +188,6 @@ static void add_time(const struct kap_cluster *c, const struct kap_swim_member *
     kap_duration_format_go(out, ns / KAP_S * KAP_S);
 }
 
-static struct kap_str port_of(struct kap_str address)
-{
-    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
-    return colon ? kap_strn(colon + 1, (size_t)(address.p + address.n - colon - 1)) : address;
-}
-
 /* Gossip says that it is not there. */
 static void report_gone(struct look *l, const struct kap_member_info *m, const char *status, bool linked)
 {
@@ -209,7 +205,8 @@ static void report_gone(struct look *l, const struct kap_member_info *m, const c
     else if (linked)
         report(l, begins || strcmp(status, "failed") != 0,
                "member %s (%.*s) answers by RPC, but gossip does not reach it%s: is its port %.*s blocked, UDP or TCP?",
-               m->id, KAP_STR_ARG(m->rpc_address), time.p ? time.p : "", KAP_STR_ARG(port_of(m->gossip_address)));
+               m->id, KAP_STR_ARG(m->rpc_address), time.p ? time.p : "",
+               KAP_STR_ARG(kap_address_split(m->gossip_address).port));
     else
         report(l, begins || strcmp(status, "failed") != 0, "member %s (%.*s) is %s%s: it does not answer", m->id,
                KAP_STR_ARG(m->rpc_address), status, time.p ? time.p : "");
@@ -248,7 +245,7 @@ static void member_problems(struct look *l, const struct kap_member_info *m)
     else if (!linked)
         report(l, kap_clock_mono(c->opts.clock) < kap_cluster_link_due(c, m->id),
                "member %s (%.*s) gossips, but there is no RPC connection to it: is port %.*s blocked (TCP)?", m->id,
-               KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(port_of(m->rpc_address)));
+               KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->rpc_address).port));
     else if (kap_rpc_net_version(c->rpc, kap_str(m->id), &version) && version.protocol < KAP_RPC_PROTOCOL_ONE_LOG)
         report(l, false,
                "member %s (%.*s) runs Kapacitor %s: this member takes no input and sends no alerts until that one is "
@@ -258,7 +255,7 @@ static void member_problems(struct look *l, const struct kap_member_info *m)
         report(l, false,
                "member %s (%.*s) gets no gossip from this one directly, or does not answer it: is port %.*s blocked "
                "(UDP)?",
-               m->id, KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(port_of(m->gossip_address)));
+               m->id, KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->gossip_address).port));
     if (lags)
         report(l, true, "member %s (%.*s) lacks %llu changes of definitions", m->id, KAP_STR_ARG(m->rpc_address),
                (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));
@@ -376,10 +373,10 @@ void kap_cluster_each_problem(struct kap_cluster *c, bool own, void (*fn)(void *
 
 static void write_key(struct kap_json *j, const struct kap_seal_key *key)
 {
-    char text[64];
-    EVP_EncodeBlock((unsigned char *)text, key->bytes, key->n);
-    kap_json_cstr(j, text);
-    OPENSSL_cleanse(text, sizeof text);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_base64(&text, kap_strn((const char *)key->bytes, key->n));
+    kap_json_str(j, kap_buf_str(&text));
+    OPENSSL_cleanse(text.p, text.n);
 }
 
 static void keys_on_loop(void *arg)
