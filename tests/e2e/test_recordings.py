@@ -119,9 +119,11 @@ class Recordings(SharedServers):
         self.assertEqual(self.written('stream'), first, 'the same recording gives the same')
         if not all(row[0].startswith('2020-01-01') for row in first):
             raise Failed(f'-rec-time: {first}')
+        before = time.strftime('%FT%TZ', time.gmtime())
         self.client('replay', '-task', 'stream', '-recording', 's1')
-        now = time.strftime('%Y-', time.gmtime())
-        self.assertEqual({row[0][:5] for row in self.written('stream')}, {now}, 'without -rec-time it happens now')
+        begins = self.written('stream')[0][0]  # the end of the first window; the last one may be hours later
+        after = time.strftime('%FT%TZ', time.gmtime(time.time() + 10))
+        self.assertTrue(before <= begins <= after, f'without -rec-time it begins now, not at {begins}')
 
     def test_only_the_real_clock_waits(self):
         """A recording of three seconds takes three with the real clock. -no-wait and the fast clock do not wait for one of an hour."""
