@@ -152,6 +152,10 @@ TEXT = r'"(?:\\.|[^"\\])*"'
 LINE = re.compile(rf'({NAME}(?:,{NAME}={NAME})*) ({NAME}=(?:{TEXT}|[^", ]+)(?:,{NAME}=(?:{TEXT}|[^", ]+))*)(?: (-?\d+))?')
 FIELD = re.compile(rf'({NAME})=({TEXT}|[^", ]+)')
 CHUNK = 10000       # rows
+UNITS = {'ns': 1, 'us': 10**3, 'ms': 10**6, 's': 10**9}
+# The mock refuses other parameters, so that a new one cannot pass unread. Neither version reads `consistency`.
+PARAMETERS = {'/write': {'db', 'rp', 'precision', 'consistency'}, '/query': {'q', 'db', 'chunked', 'epoch'},
+              '/api/v2/query': {'org', 'orgID'}}
 
 
 def value_of(text):
@@ -195,6 +199,14 @@ class Refused(Exception):
     """The status of InfluxDB 3.0 to 3.6, and the message."""
 
 
+class BadLine(Exception):
+    """Why a line is not written."""
+
+
+class Conflict(BadLine):
+    """A field has another type in the database."""
+
+
 class InfluxDBMock:
     """What InfluxDB 2 and InfluxDB 3 Core answer to Kapacitor, at the addresses of 1.x and to Flux, as of the version that it is given. It
     follows https://github.com/influxdata/influxdb at v2.7.12, at v3.6.0 for 3.0 to 3.6 (influxdb3_server/src/http/v1.rs), and at v3.10.1
@@ -207,8 +219,10 @@ class InfluxDBMock:
       response without rows is empty.
     - 3 has a database for each policy, and refuses a policy in the FROM clause of SHOW FIELD KEYS.
     - 3.0 to 3.6 send long results in chunks without "partial"; 2 and 3.7 mark them, as 1.x does.
-    - 3 makes databases with their first point, keeps the good lines of a request and names the others; 2 has the buckets that it was given,
-      and takes all lines or none.
+    - 3 makes databases with their first point; 2 has the buckets that it was given.
+    - 3 takes all lines or none, and names the first bad one. 2 takes none if it cannot parse one, but drops only the points with a
+      conflict of types.
+    - 2 takes an unknown precision, such as u, m or h, for nanoseconds. 3 refuses m and h.
 
     buckets: {'database/policy': [(measurement, tags, fields, time)]}; without a policy it is `autogen`.
     max_hours: 3 refuses a query whose points are in more hours, as it does one that would read too many files."""
@@ -234,7 +248,10 @@ class InfluxDBMock:
                 else:
                     asked = dict(urllib.parse.parse_qsl(url.query, keep_blank_values=True))
                     route = {'/ping': mock.ping, '/write': mock.write, '/query': mock.query, '/api/v2/query': mock.flux}.get(url.path)
-                    status, answer = route(asked, self.headers, body) if route else (404, 'not found')
+                    if route and (unread := asked.keys() - PARAMETERS.get(url.path, set())):
+                        status, answer = 501, f'the mock does not read {unread}'
+                    else:
+                        status, answer = route(asked, self.headers, body) if route else (404, 'not found')
                 text = answer if isinstance(answer, bytes) else (answer if isinstance(answer, str) else json.dumps(answer)).encode()
                 self.send_response(status)
                 self.send_header('X-Influxdb-Version', mock.version if mock.major > 2 else 'v' + mock.version)
@@ -274,32 +291,72 @@ class InfluxDBMock:
             return zlib.decompressobj(31).decompress(body)      # the first member
         return gzip.decompress(body)
 
-    def point(self, bucket, line):
-        """(point, None), or (None, what is wrong)"""
+    def point(self, bucket, line, unit_ns, types):
+        """Raises BadLine. `types` gets those of new fields."""
         found = LINE.fullmatch(line)
         if not found:
-            return None, 'invalid line protocol'
+            raise BadLine('invalid line protocol')
+        if self.major == 2 and len(found[1]) > 65535:
+            raise BadLine(f'max key length exceeded: {len(found[1])} > 65535')
         (measurement, *tags), fields = re.findall(rf'(?:{NAME}=)?{NAME}', found[1]), {}
         for name, text in FIELD.findall(found[2]):
-            kind, value = value_of(text) or (None, None)
+            kind, fields[name] = value_of(text) or (None, None)
             if not kind:
-                return None, f'invalid value {text}'
-            if self.types.setdefault((bucket, measurement, name), kind) != kind:
-                return None, f'invalid column type for column {name}'
-            fields[name] = value
-        return (measurement, dict(tag.split('=', 1) for tag in tags), fields, int(found[3] or 0)), None
+                raise BadLine(f'invalid value {text}')
+            if (known := types.setdefault((bucket, measurement, name), kind)) != kind:
+                raise Conflict(f'field type conflict: input field "{name}" on measurement "{measurement}" is type {kind}, '
+                               f'already exists as type {known}' if self.major == 2 else
+                               f"invalid column type for column '{name}', expected iox::column_type::field::{known}, "
+                               f'got iox::column_type::field::{kind}')
+        return measurement, dict(tag.split('=', 1) for tag in tags), fields, int(found[3] or 0) * unit_ns
 
     def write(self, asked, headers, body):
         name = self.bucket(asked['db'], asked.get('rp', ''))
-        lines = (self.unpack(body) if headers.get('Content-Encoding') == 'gzip' else body).decode().splitlines()
-        points = [self.point(name, line) for line in lines]
-        bad = [{'original_line': line, 'line_number': n, 'error_message': why} for n, (line, (_, why)) in enumerate(zip(lines, points), 1) if why]
-        if self.major == 2 and name not in self.buckets:
-            return 404, self.refusal('not found', f'bucket "{name}" not found')
-        if self.major == 2 and bad:
-            return 400, self.refusal('invalid', f"unable to parse '{bad[0]['original_line']}': {bad[0]['error_message']}")
-        self.buckets.setdefault(name, []).extend(point for point, why in points if not why)
-        return (400, {'error': 'partial write of line protocol occurred', 'data': bad}) if bad else (204, '')
+        body = self.unpack(body) if headers.get('Content-Encoding') == 'gzip' else body
+        return (self.write_2 if self.major == 2 else self.write_3)(name, asked.get('precision', 'ns'), body)
+
+    def write_2(self, name, precision, body):
+        """http/legacy/write_handler.go, models/points.go"""
+        if name not in self.buckets:
+            return 404, self.refusal('not found', 'no dbrp mapping found')
+        points, unparsed, conflicts, types = [], [], [], dict(self.types)
+        for line in body.decode(errors='replace').splitlines():
+            try:
+                points.append(self.point(name, line, UNITS.get(precision, 1), types))
+            except Conflict as why:
+                conflicts.append(why)
+            except BadLine as why:
+                unparsed.append(f"unable to parse '{line}': {why}")
+        if unparsed:
+            return 400, self.refusal('invalid', '\n'.join(unparsed))
+        self.store(name, points, types)
+        if conflicts:
+            return 422, self.refusal('unprocessable entity',
+                                     f'failure writing points to database: partial write: {conflicts[0]} dropped={len(conflicts)}')
+        return 204, ''
+
+    def write_3(self, name, precision, body):
+        """influxdb3_server/src/http.rs, influxdb3_write/src/write_buffer/validator.rs, core/iox_http/src/write/params.rs"""
+        unit_ns = (UNITS | {'n': 1, 'u': 1000}).get(precision)
+        if not unit_ns:
+            return 400, {'error': f'unknown variant `{precision}`'}
+        try:
+            lines = body.decode().splitlines()
+        except UnicodeDecodeError as why:
+            return 500 if self.is_early_3 else 400, f'body content is not valid utf8: invalid utf-8 sequence from index {why.start}'
+        points, types = [], dict(self.types)
+        for number, line in enumerate(lines, 1):
+            try:
+                points.append(self.point(name, line, unit_ns, types))
+            except BadLine as why:
+                return 400, {'error': 'parsing failed for write_lp endpoint' if self.is_early_3 else 'line protocol parsing error',
+                             'data': {'original_line': line, 'line_number': number, 'error_message': str(why)}}
+        self.store(name, points, types)
+        return 204, ''
+
+    def store(self, name, points, types):
+        self.types.update(types)
+        self.buckets.setdefault(name, []).extend(points)
 
     # --- asking ---
 
@@ -399,6 +456,8 @@ class InfluxDBMock:
         """All fields of the bucket in annotated CSV. 3 has no Flux."""
         if self.major > 2:
             return 404, 'not found'
+        if not asked.get('org') and not asked.get('orgID'):
+            return 400, self.refusal('invalid', 'Please provide either orgID or org')
         found = re.search(r'from\(bucket: *"([^"]+)"', json.loads(body)['query'])
         points = self.buckets.get(found[1]) if found else None
         if points is None:

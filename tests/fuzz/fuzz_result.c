@@ -1,5 +1,7 @@
 /* Answers of InfluxDB: however the text is cut, the same series come out or the same mistake is found. */
 #include "base/mem.h"
+#include "net/influxdb/blame.h"
+#include "net/influxdb/cut.h"
 #include "net/influxdb/query.h"
 
 #include <stdlib.h>
@@ -29,6 +31,17 @@ static enum kap_status read_in(struct kap_str text, size_t piece, size_t *points
     return st;
 }
 
+/* The first line is the refusal of a write, and the others are its lines. None of them may get lost. */
+static void check_blame(struct kap_str text)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 }, blamed = { 0 }, others = { 0 };
+    const struct kap_str response = kap_take_line(&text);
+    kap_add_lines_in_ns(&lines, text, KAP_STR("m"));
+    kap_blame_lines(kap_buf_str(&lines), response, &blamed, &others);
+    if (blamed.n + others.n != lines.n)
+        abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct kap_error whole_err, cut_err;
@@ -36,6 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0 || size > 4096)
         return 0;
     const struct kap_str text = kap_strn((const char *)data, size);
+    check_blame(text);
     const enum kap_status st = read_in(text, size, &whole, &whole_err);
     if (read_in(text, 3, &cut, &cut_err) != st || whole != cut)
         abort();

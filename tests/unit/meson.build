@@ -172,6 +172,7 @@ unit_tests = {
         'wire',
     ],
     'net/influxdb': [
+        'blame',
         'flux',
         'influxdb',
         'read_only',

@@ -1,4 +1,5 @@
 sources += files(
+    'blame.c',
     'cut.c',
     'flux.c',
     'http.c',

@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/mem.h"
 #include "base/gzip.h"
+#include "net/influxdb/cut.h"
 #include "net/influxdb/internal.h"
 #include "net/influxdb/spool.h"
 #include "net/influxdb/write_queue.h"
@@ -271,7 +272,9 @@ static bool next_lines(struct kap_influxdb_export *x)
         const char *end = memchr(r.note.p, '\n', r.note.n);
         kap_buf_addf(&x->lines, "# %.*s\n", end ? (int)(end - r.note.p) : (int)r.note.n, r.note.p);
     }
-    (void)kap_gunzip(r.packed, r.raw_bytes, &x->lines);
+    KAP_AUTO_BUF struct kap_buf stored = { 0 };
+    (void)kap_gunzip(r.packed, r.raw_bytes, &stored);
+    kap_add_lines_in_ns(&x->lines, kap_buf_str(&stored), r.precision); /* A file has one precision. */
     return true;
 }
 

@@ -28,11 +28,10 @@ static int64_t now(void)
 
 static void set_write(struct kap_write_place *p, const struct kap_write_attempt *a)
 {
-    const struct kap_str precision = kap_sym_str(a->precision);
     kap_buf_adds(&p->path, "write?");
     kap_influxdb_parameter(&p->path, "consistency", kap_sym_str(a->consistency));
     kap_influxdb_parameter(&p->path, "db", kap_sym_str(a->db));
-    kap_influxdb_parameter(&p->path, "precision", precision.n ? precision : KAP_STR("ns"));
+    kap_influxdb_parameter(&p->path, "precision", kap_sym_str(a->precision));
     kap_influxdb_parameter(&p->path, "rp", kap_sym_str(a->rp));
     kap_buf_reset(&p->packed);
     const bool packs = p->settings->gzip && !a->packed;

@@ -31,12 +31,22 @@ static int64_t refused_points(struct kap_str text)
     return n + KAP_MAX(count(text, "unable to parse"), count(text, "\"line_number\""));
 }
 
+/* Nothing was written because of some lines. The response may quote them, so its other words mean nothing. */
+static bool blames_lines(struct kap_str text)
+{
+    return find(text, "\"unable to parse '") || find(text, "\"line protocol parsing error\"") ||
+           find(text, "\"parsing failed for write_lp endpoint\"") ||
+           kap_str_has_prefix(text, KAP_STR("body content is not valid utf8")); /* with status 500 in 3.6 */
+}
+
 struct kap_write_verdict kap_write_judge(long status, int64_t retry_after_s, struct kap_str text)
 {
     struct kap_write_verdict v = { .fate = KAP_WRITE_REFUSED };
     const int64_t pause_ns = KAP_MIN(KAP_MAX(retry_after_s, 0), RETRY_AFTER_MAX_S) * INT64_C(1000000000);
     if (status / 100 == 2) {
         v.fate = KAP_WRITE_TAKEN;
+    } else if (blames_lines(text)) {
+        v.fate = KAP_WRITE_REFUSED;
     } else if (find(text, "hinted handoff queue not empty")) { /* InfluxDB Enterprise keeps them for another node */
         v.fate = KAP_WRITE_TAKEN;
     } else if (find(text, "partial write")) {

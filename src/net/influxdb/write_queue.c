@@ -4,6 +4,7 @@
 #include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/influxdb/blame.h"
 #include "net/influxdb/cut.h"
 #include "base/gzip.h"
 #include "net/influxdb/influxdb.h"
@@ -139,12 +140,20 @@ static bool take_unit(struct kap_write_queue *q)
     return true;
 }
 
+/* All versions of InfluxDB agree on "ns", "ms" and "s" only. Version 2 takes "u", "m" and "h" for nanoseconds, and version 3
+ * refuses the last two. */
+static const struct kap_sym *choose_precision(const struct kap_write_entry *e)
+{
+    const struct kap_str own = kap_sym_str(e->precision);
+    return kap_str_is(own, "ns") || kap_str_is(own, "ms") || kap_str_is(own, "s") ? e->precision : kap_sym_c("ns");
+}
+
 /* What comes from disk is packed. One record is sent as it is; several are packed anew, as one member: InfluxDB 3.0 to 3.6 reads the first
  * gzip member of a request only, and answers as if it had read all. */
 static bool is_packed(const struct kap_write_queue *q)
 {
     const struct kap_write_entry *e = q->unit.first;
-    return q->unit.n == 1 && e->loaded && e->packed.n && !q->has_lines &&
+    return q->unit.n == 1 && e->loaded && e->packed.n && !q->has_lines && choose_precision(e) == e->precision &&
            (q->part_max == 0 || q->unit.bytes <= q->part_max);
 }
 
@@ -157,7 +166,9 @@ static void unpack(struct kap_write_queue *q)
     for (struct kap_write_entry *e = q->unit.first; e; e = e->next) {
         if (e->loaded && e->lines.n == 0)
             (void)kap_gunzip(kap_buf_str(&e->packed), e->bytes, &e->lines);
-        if (q->unit.n > 1)
+        if (choose_precision(e) != e->precision)
+            kap_add_lines_in_ns(&q->joined, kap_buf_str(&e->lines), kap_sym_str(e->precision));
+        else if (q->unit.n > 1)
             kap_buf_add(&q->joined, kap_buf_str(&e->lines));
     }
 }
@@ -165,7 +176,7 @@ static void unpack(struct kap_write_queue *q)
 static struct kap_str unit_lines(struct kap_write_queue *q)
 {
     unpack(q);
-    const struct kap_str all = kap_buf_str(q->unit.n > 1 ? &q->joined : &q->unit.first->lines);
+    const struct kap_str all = kap_buf_str(q->joined.n ? &q->joined : &q->unit.first->lines);
     return kap_strn(all.p + q->sent, all.n - q->sent);
 }
 
@@ -179,7 +190,7 @@ bool kap_write_queue_next(struct kap_write_queue *q, int64_t now_ns, bool gzip, 
                                                                                    : KAP_ATTEMPT_WRITE,
                                        .db = q->db,
                                        .rp = q->rp,
-                                       .precision = q->unit.first->precision,
+                                       .precision = choose_precision(q->unit.first),
                                        .consistency = q->unit.first->consistency };
     if (gzip && is_packed(q)) {
         ret->packed = true;
@@ -273,7 +284,19 @@ static void part_taken(struct kap_write_queue *q)
     }
 }
 
-/* Of a unit of several requests only one may be to blame: they are tried one by one. */
+static void refuse_lines(struct kap_write_queue *q, struct kap_str lines, struct kap_str why)
+{
+    struct kap_write_entry as_sent = *q->unit.first;
+    as_sent.precision = choose_precision(&as_sent);
+    if (lines.n) /* A damaged record has none, and all its points are lost. */
+        (void)kap_cut_lines(lines, lines.n, &as_sent.range.points);
+    q->unit_refused += as_sent.range.points;
+    if (!kap_queue_put_aside(q, lines, &as_sent, &as_sent.range, why))
+        kap_queue_log_loss(q, &as_sent.range, why);
+}
+
+/* Of a unit of several requests only one may be to blame: they are tried one by one. If the response blames some lines of a
+ * request, the others are sent again. */
 static void part_refused(struct kap_write_queue *q, struct kap_str why)
 {
     if (q->unit.n > 1) {
@@ -281,16 +304,19 @@ static void part_refused(struct kap_write_queue *q, struct kap_str why)
         kap_write_entries_prepend(&q->unit, &q->waiting);
         return;
     }
-    struct kap_write_range lost = q->unit.first->range;
-    struct kap_str lines = unit_lines(q);
-    if (q->part < lines.n)
-        lines.n = q->part;
-    if (lines.n < q->unit.first->lines.n)
-        (void)kap_cut_lines(lines, lines.n, &lost.points);
-    q->unit_refused += lost.points;
-    if (!kap_queue_put_aside(q, lines, q->unit.first, &lost, why))
-        kap_queue_log_loss(q, &lost, why);
-    part_taken(q);
+    KAP_AUTO_BUF struct kap_buf blamed = { 0 }, others = { 0 };
+    const struct kap_str left = unit_lines(q), part = kap_strn(left.p, KAP_MIN(left.n, q->part));
+    kap_blame_lines(part, why, &blamed, &others);
+    if (blamed.n == 0 || others.n == 0) {
+        refuse_lines(q, part, why);
+        part_taken(q);
+        return;
+    }
+    refuse_lines(q, kap_buf_str(&blamed), why);
+    kap_buf_addn(&others, left.p + part.n, left.n - part.n);
+    kap_buf_reset(&q->joined);
+    kap_buf_add(&q->joined, kap_buf_str(&others));
+    q->sent = 0;
 }
 
 /* Another request has shown whether the server fails at the suspect or at any request. */

@@ -16,7 +16,7 @@ struct kap_write_queue {
     struct kap_write_entries open;    /* requests that are not complete */
     struct kap_write_entries unit;    /* under way, as one request; empty: nothing is */
     struct kap_write_entries suspect; /* the server may fail because of it: the next request shows that */
-    struct kap_buf joined;            /* what is sent of a unit of several entries */
+    struct kap_buf joined;            /* the lines to send; empty: those of the only entry, as they are */
     bool has_lines;                   /* the unit's lines are unpacked, and joined */
     size_t sent, part;                /* of these: taken before, under way */
     size_t part_max;                  /* what the server takes at once; 0: all so far */

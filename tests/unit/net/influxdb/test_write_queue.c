@@ -496,6 +496,51 @@ TEST_WITH(what_is_on_disk_is_cut_and_refused_as_well, set_up_disk, tear_down_dis
     assert_int_equal(st.points, 0);
 }
 
+#define SECOND_LINE "{\"error\":\"line protocol parsing error\",\"data\":{\"line_number\":2}}"
+
+TEST_WITH(only_the_lines_that_a_refusal_names_are_set_aside, set_up_disk, tear_down_disk)
+{
+    add("abcdefgh");
+    answers("abcdefgh", 413, "");
+    answers("abcd", 400, SECOND_LINE);
+    answers("acde", 204, "");
+    answers("fgh", 400, SECOND_LINE);
+    answers("fh", 503, "");
+    now_ns += SECOND;
+    answers("fh", 204, "");
+    assert_int_equal(count.done, 6);
+    restart();
+    assert_int_equal(kap_write_queue_retry(queue), 2);
+    answers("bg", 204, "");
+}
+
+TEST_WITH(stored_times_are_sent_in_a_precision_that_all_versions_know, set_up_disk, tear_down_disk)
+{
+    static const char *const cases[][3] = {
+        { "n", "ns", "a v=1 1\n" }, { "u", "ns", "a v=1 1000\n" },        { "ms", "ms", "a v=1 1\n" },
+        { "s", "s", "a v=1 1\n" },  { "m", "ns", "a v=1 60000000000\n" }, { "h", "ns", "a v=1 3600000000000\n" }
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_write_entry *e = request("a");
+        e->precision = kap_sym_c(cases[i][0]);
+        kap_write_queue_add(queue, e);
+        assert_true(kap_write_queue_save(queue));
+        restart();
+        for (int is_refused = 1; is_refused >= 0;
+             is_refused--) { /* A line that was set aside is not converted twice. */
+            KAP_AUTO_BUF struct kap_buf lines = { 0 };
+            struct kap_write_attempt a;
+            assert_true(kap_write_queue_next(queue, now_ns, true, &a));
+            if (a.packed)
+                unpack(a.lines, &lines);
+            STR_EQ(kap_sym_str(a.precision), cases[i][1]);
+            STR_EQ(a.packed ? kap_buf_str(&lines) : a.lines, cases[i][2]);
+            kap_write_queue_answer(queue, is_refused ? 400 : 204, 0, KAP_STR(""), now_ns);
+            assert_int_equal(kap_write_queue_retry(queue), is_refused);
+        }
+    }
+}
+
 TEST_WITH(the_oldest_segment_goes_when_the_disk_is_full, set_up_disk, tear_down_disk)
 {
     struct kap_write_queue_stats st;
