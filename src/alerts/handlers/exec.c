@@ -2,6 +2,7 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
 #include "base/stopping.h"
+#include "base/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -74,15 +75,26 @@ static int64_t mono_ns(void)
 static bool has_ended(pid_t pid)
 {
     siginfo_t how = { 0 };
-    return waitid(P_PID, (id_t)pid, &how, WEXITED | WNOHANG | WNOWAIT) == 0 && how.si_pid == pid;
+    return waitid(P_PID, (id_t)pid, &how, WEXITED | WNOHANG | WNOWAIT) < 0 || how.si_pid == pid;
 }
 
-enum end { ENDED, TOO_LONG, GOES_ON /* longer than this server */ };
+enum end { ENDED, TOO_LONG, STOPPED /* The stop of the server cannot wait longer. */ };
 
-/* Feeds the input and takes the output until both ends are closed, or the program has ended: a service that it has started keeps
- * its output open. */
-static enum end converse(const struct kap_handler_env *env, pid_t pid, int *to, int from, struct kap_str input,
-                         struct kap_buf *output)
+static enum end await_exit(pid_t pid, int64_t until_ns)
+{
+    for (int64_t pause_ns = KAP_MS / 20; !has_ended(pid); pause_ns = KAP_MIN(2 * pause_ns, LOOK_EVERY_MS * KAP_MS)) {
+        if (mono_ns() >= until_ns)
+            return TOO_LONG;
+        if (kap_stop_is_overdue())
+            return STOPPED;
+        kap_sleep(pause_ns);
+    }
+    return ENDED;
+}
+
+/* Feeds the input and takes the output until the program has ended. It may close its output earlier, and a service that it has
+ * started keeps it open. A stop of the server waits too, as a service manager kills the programs that the server leaves behind. */
+static enum end converse(pid_t pid, int *to, int from, struct kap_str input, struct kap_buf *output)
 {
     const int64_t until_ns = mono_ns() + TIMEOUT_NS;
     for (;;) {
@@ -92,13 +104,11 @@ static enum end converse(const struct kap_handler_env *env, pid_t pid, int *to, 
         }
         struct pollfd p[2] = { { .fd = from, .events = POLLIN }, { .fd = *to, .events = POLLOUT } };
         const int64_t left_ns = until_ns - mono_ns();
-        if (*to < 0 && left_ns > 0 && kap_server_ends(env))
-            return GOES_ON;
         if (left_ns <= 0 || kap_stop_is_overdue())
-            return TOO_LONG;
+            break;
         const int ready = poll(p, 2, (int)KAP_MIN(left_ns / KAP_MS + 1, LOOK_EVERY_MS));
         if ((ready < 0 && errno != EINTR) || ((ready == 0 || output->n == OUTPUT_BYTES) && has_ended(pid)))
-            return ENDED;
+            break;
         if (p[1].revents) {
             const ssize_t n = write(*to, input.p, input.n);
             if (n >= 0)
@@ -110,23 +120,26 @@ static enum end converse(const struct kap_handler_env *env, pid_t pid, int *to, 
             char chunk[4096];
             const ssize_t n = read(from, chunk, sizeof chunk);
             if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
-                return ENDED;
+                break;
             if (n > 0 && output->n < OUTPUT_BYTES)
                 kap_buf_addn(output, chunk, KAP_MIN((size_t)n, OUTPUT_BYTES - output->n));
         }
     }
+    if (*to >= 0)
+        close(*to);
+    *to = -1;
+    return await_exit(pid, until_ns);
 }
 
 /* A program that does not read its input is no reason for SIGPIPE to end us. */
-static enum end converse_quietly(const struct kap_handler_env *env, pid_t pid, int *to, int from, struct kap_str input,
-                                 struct kap_buf *output)
+static enum end converse_quietly(pid_t pid, int *to, int from, struct kap_str input, struct kap_buf *output)
 {
     const struct timespec none = { 0 };
     sigset_t pipe_set, before;
     sigemptyset(&pipe_set);
     sigaddset(&pipe_set, SIGPIPE);
     pthread_sigmask(SIG_BLOCK, &pipe_set, &before);
-    const enum end end = converse(env, pid, to, from, input, output);
+    const enum end end = converse(pid, to, from, input, output);
     while (!sigismember(&before, SIGPIPE) && sigtimedwait(&pipe_set, NULL, &none) > 0)
         continue;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
@@ -148,8 +161,8 @@ static enum kap_verdict judge(int status, struct kap_str output, bool in_time, s
     return KAP_GIVE_UP; /* what a program did once is not to be done twice */
 }
 
-static enum kap_verdict run(const struct options *o, const struct kap_handler_env *env, struct kap_str input,
-                            struct kap_arena *arena, struct kap_error *err)
+static enum kap_verdict run(const struct options *o, struct kap_str input, struct kap_arena *arena,
+                            struct kap_error *err)
 {
     int to[2], from[2];
     if (pipe2(to, O_CLOEXEC) < 0) {
@@ -174,17 +187,17 @@ static enum kap_verdict run(const struct options *o, const struct kap_handler_en
     }
     fcntl(to[1], F_SETFL, O_NONBLOCK);
     KAP_AUTO_BUF struct kap_buf output = { 0 };
-    const enum end end = converse_quietly(env, pid, &to[1], from[0], input, &output);
-    if (end == TOO_LONG)
+    const enum end end = converse_quietly(pid, &to[1], from[0], input, &output);
+    if (end != ENDED)
         kill(-pid, SIGKILL);
-    if (to[1] >= 0)
-        close(to[1]);
     close(from[0]);
-    if (end == GOES_ON)
-        return KAP_SENT;
     int status = 0;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         continue;
+    if (end == STOPPED) {
+        kap_fail(err, KAP_ETIMEOUT, "exec command was killed, because the server is stopping");
+        return KAP_RETRY;
+    }
     return judge(status, kap_buf_str(&output), end == ENDED, err);
 }
 
@@ -194,7 +207,7 @@ static enum kap_verdict send(const void *options, const struct kap_handler_env *
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     if (!kap_may_leave(env))
         return KAP_RETRY;
-    return run(options, env, kap_event_body(ev, arena), arena, err);
+    return run(options, kap_event_body(ev, arena), arena, err);
 }
 
 static const struct kap_prop props[] = {

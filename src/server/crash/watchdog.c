@@ -14,7 +14,6 @@ enum {
     /* Converting large files of an earlier release takes long. The unit allows five minutes for a start. */
     START_FATAL_S = 240,
     TURN_MS = 1000,
-    NOTIFY_TICKS = 5,
 };
 
 struct kap_watchdog {
@@ -37,28 +36,47 @@ static void log_change(const char *before, const char *now)
         kap_log(KAP_LOG_INFO, "run", "all threads make progress again");
 }
 
-static void check(unsigned tick)
+static void check(void)
 {
     struct kap_watched hung;
     const char *before = kap_hanging_thread();
     if (kap_watched_tick(&hung))
         kap_crash_hung(&hung);
     log_change(before, kap_hanging_thread());
-    /* The service manager ends the process if this thread cannot do it. */
-    if (tick % NOTIFY_TICKS == 0 && getenv("WATCHDOG_USEC"))
-        kap_notify("WATCHDOG=1");
 }
 
+/* The service manager ends the process if this thread cannot do it. It expects a report after half of its limit.
+ * INT64_MAX: it expects none. */
+static int64_t read_report_interval(void)
+{
+    int64_t limit_us;
+    if (!kap_str_to_i64(kap_str(getenv("WATCHDOG_USEC")), &limit_us) || limit_us <= 0)
+        return INT64_MAX;
+    return KAP_MIN(limit_us, KAP_HOUR / 1000) * 1000 / 2;
+}
+
+/* Time is counted in waits, so that a suspension of the process is not taken for a hang. */
 static void *run(void *arg)
 {
     struct kap_watchdog *w = arg;
-    unsigned tick = 0;
+    const int64_t interval_ns = read_report_interval();
+    int64_t to_check_ns = KAP_S, to_report_ns = interval_ns == INT64_MAX ? INT64_MAX : KAP_MIN(interval_ns, KAP_S);
     kap_lock(&w->lock);
     while (!w->stops) {
-        if (kap_cond_wait_for(&w->changed, &w->lock, KAP_S) == 0)
+        const int64_t wait_ns = KAP_MIN(to_check_ns, to_report_ns);
+        if (kap_cond_wait_for(&w->changed, &w->lock, wait_ns) == 0)
             continue;
         kap_unlock(&w->lock);
-        check(tick++);
+        to_check_ns -= wait_ns;
+        to_report_ns -= wait_ns;
+        if (to_check_ns == 0) {
+            check();
+            to_check_ns = KAP_S;
+        }
+        if (to_report_ns == 0) {
+            kap_notify("WATCHDOG=1");
+            to_report_ns = interval_ns;
+        }
         kap_lock(&w->lock);
     }
     kap_unlock(&w->lock);
