@@ -15,7 +15,8 @@ struct kap_calendar_label {
         struct kap_str address, name;
     } * attendees; /* those who have not declined */
     size_t nattendees;
-    int priority; /* n for "[Ln]", and 100 more for PRIORITY:1, as in Grafana OnCall */
+    int priority;          /* n for "[Ln]", and 100 more for PRIORITY:1, as in Grafana OnCall */
+    bool is_out_of_office; /* Outlook shows its time as "Away". */
 };
 
 struct kap_calendar_entry {

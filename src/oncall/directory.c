@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "config/definitions/definitions.h"
+#include "oncall/absence.h"
 
 #include <strings.h>
 #include <unicode/uchar.h>
@@ -168,14 +169,44 @@ static void add_list(const struct kap_directory *d, struct kap_str list, bool by
     }
 }
 
+/* --- absences --- */
+
+/* Whether the text has the name of a person among its words, who is not one of those that the title names. */
+static bool mentions_other(const struct kap_directory *d, struct kap_str text, const struct kap_named *named)
+{
+    static const char *const spaces[] = { " ", "'", "\u2019", NULL };
+    struct kap_named all = *named;
+    while (text.n && kap_map_len(d->names))
+        (void)add_if_person(d, cut(&text, spaces), &all);
+    return all.n > named->n;
+}
+
+/* "Vacation: ann", "ann (out of office)". Names are no remarks, and "ann (ben is sick)" is a shift of ann. */
+static bool has_absence(const struct kap_directory *d, struct kap_str title, const struct kap_named *named)
+{
+    static const char *const separators[] = { ":",        "|", "(", ")", "[", "]",   "<",     ">", " - ",
+                                              " \u2013 ", ",", ";", "&", "/", " + ", " and ", NULL };
+    while (title.n) {
+        const struct kap_str part = cut(&title, separators);
+        const bool is_name = kap_map_len(d->names) && person_of(d, part).n;
+        if (!is_name && kap_classify_remark(part) == KAP_REMARK_ABSENCE &&
+            !(named->n && mentions_other(d, part, named)))
+            return true;
+    }
+    return false;
+}
+
 void kap_directory_find(const struct kap_directory *d, const struct kap_calendar_label *label, struct kap_named *ret)
 {
     const struct kap_str names = without_schedule(label->title);
     *ret = (struct kap_named){ 0 };
-    if (add_if_person(d, names, ret)) /* a name may have a comma: "Miller, Ann" */
-        return;
-    add_list(d, names, kap_map_len(d->names) > 0, ret);
-    if (ret->n)
+    const bool is_name = add_if_person(d, names, ret); /* a name may have a comma: "Miller, Ann" */
+    if (!is_name)
+        add_list(d, names, kap_map_len(d->names) > 0, ret);
+    if ((!is_name && has_absence(d, names, ret)) ||
+        (label->is_out_of_office && kap_classify_remark(label->title) != KAP_REMARK_DUTY))
+        *ret = (struct kap_named){ .is_absence = true };
+    if (ret->n || ret->is_absence)
         return;
     for (size_t i = 0; i < label->nattendees; i++)
         if (!add_if_person(d, label->attendees[i].address, ret))

@@ -17,6 +17,7 @@ void kap_directory_add(struct kap_directory *d, struct kap_str name, struct kap_
 struct kap_named {                                 /* strings are borrowed from the directory and the label */
     struct kap_str people[KAP_ON_CALL_PEOPLE + 1]; /* one more than can be on call, so that the excess is noticed */
     size_t n;
+    bool is_absence; /* The entry is an absence or is cancelled, and so names nobody. */
     bool has_unknown;
     struct kap_str unknown; /* a name in the title that stands for nobody */
 };

@@ -184,6 +184,7 @@ size_t event_label(struct reading *r, struct event *e)
     read_title(kap_ical_text(kap_ical_value(e->source, "SUMMARY"), c->arena), &label);
     if (kap_str_is(kap_ical_value(e->source, "PRIORITY"), "1"))
         label.priority += OVERRIDE;
+    label.is_out_of_office = kap_str_is_nocase(kap_ical_value(e->source, "X-MICROSOFT-CDO-BUSYSTATUS"), "OOF");
     for (const struct kap_ical_property *p = e->source->properties; (p = kap_ical_find(p, "ATTENDEE")); p = p->next) {
         if (label.nattendees == ATTENDEES)
             event_note(r, e, "only its first %d attendees are read", ATTENDEES);

@@ -1,4 +1,5 @@
 sources += files(
+    'absence.c',
     'calendar.c',
     'calendars.c',
     'copies.c',

@@ -61,11 +61,14 @@ static struct kap_people people_of(struct making *m, const struct kap_directory 
     const struct kap_people people = { KAP_ARENA_ARRAY(arena, struct kap_str, named.n + 1), named.n };
     for (size_t i = 0; i < named.n; i++)
         people.v[i] = own_name(m, named.people[i]);
-    if (named.has_unknown) {
+    if (named.is_absence)
+        kap_buf_addf(&text, "calendar entry \"%.*s\" is an absence or is cancelled: it puts nobody on call",
+                     KAP_STR_ARG(kap_utf8_cut(label->title, QUOTED)));
+    else if (named.has_unknown)
         kap_buf_addf(&text, "there is no person \"%.*s\": this name in the calendar is left out",
                      KAP_STR_ARG(kap_utf8_cut(named.unknown, QUOTED)));
+    if (text.n)
         add_problem(m, kap_buf_str(&text), until_ns);
-    }
     return people;
 }
 

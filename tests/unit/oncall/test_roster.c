@@ -19,7 +19,7 @@ static struct kap_directory *team(void)
     return d;
 }
 
-/* The people of an entry with these lines, and after a '?' the name that is reported. */
+/* The people of an entry with these lines, and after a '?' the name that is reported. '-': an absence is reported. */
 static void check(const struct kap_directory *d, const char *lines, const char *wanted)
 {
     KAP_AUTO_BUF struct kap_buf got = { 0 };
@@ -33,7 +33,8 @@ static void check(const struct kap_directory *d, const char *lines, const char *
     for (size_t i = 0; i < r->n; i++)
         kap_buf_addf(&got, "%s%.*s", i ? " " : "", KAP_STR_ARG(r->v[i].person));
     kap_directory_find(d, &c->labels[0], &named);
-    assert_int_equal(r->nproblems, named.has_unknown);
+    assert_int_equal(r->nproblems, named.has_unknown || named.is_absence);
+    kap_buf_adds(&got, named.is_absence ? "-" : "");
     if (named.has_unknown)
         kap_buf_addf(&got, "?%.*s", KAP_STR_ARG(named.unknown));
     STR_EQ(kap_buf_str(&got), wanted);
@@ -62,7 +63,7 @@ TEST(titles_and_attendees)
         { "SUMMARY:ann\\, benn", "ann?benn" },
         { "SUMMARY:team@example.org", "?team@example.org" },
         { "SUMMARY:Release freeze", "?Release freeze" },
-        { "SUMMARY:Holiday", "?Holiday" },
+        { "SUMMARY:Holiday", "-" },
         { "SUMMARY:Lunch with ann", "?Lunch with ann" },
         { "UID:1", "?" },
     };
@@ -73,6 +74,53 @@ TEST(titles_and_attendees)
     d = kap_directory_new();
     check(d, "SUMMARY:kim\\, lee", "kim lee");
     check(d, "SUMMARY:Release freeze", "?Release freeze");
+    kap_directory_free(d);
+}
+
+TEST(absences_and_cancelled_entries_name_nobody)
+{
+    static const char *const absences[] = {
+        "Canceled: ann",
+        "CANCELLED: On Call - ann - db",
+        "Declined: ann on call",
+        "Canceled event: ann\\, ben",
+        "[L1] ann (shift cancelled)",
+        "Vacation: ann & ben",
+        "ann (Out-of-Office)",
+        "ann - OOO",
+        "ann / PTO",
+        "On call: ann (sick)",
+        "Not on call: ann",
+        "ann (off duty)",
+        "ANNULÉ : ann",
+        "Urlaub: Jörg",
+        "ann: ann's day off",
+        "Vacation\nATTENDEE:ben@example.org",
+        "ben is away\nATTENDEE:ben@example.org",
+        "ann\nX-MICROSOFT-CDO-BUSYSTATUS:OOF",
+        "Lisbon: ann\nX-MICROSOFT-CDO-BUSYSTATUS:OOF",
+    };
+    static const char *const shifts[] = {
+        "Database: ann",
+        "Checkout (ann)",
+        "Office IT: ann",
+        "Holiday cover: ann",
+        "Holiday on-call: ann",
+        "Off-hours: ann",
+        "Out of hours - ann",
+        "ann (ben is sick)",
+        "On Call - ann - Holiday",
+        "Primary: Ann Holiday",
+        "On call: ann\nX-MICROSOFT-CDO-BUSYSTATUS:OOF",
+        "ann\nTRANSP:TRANSPARENT\nX-MICROSOFT-CDO-BUSYSTATUS:FREE",
+    };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_directory *d = team();
+    kap_directory_add(d, KAP_STR("Ann Holiday"), KAP_STR("ann"), KAP_NAME_GIVEN);
+    for (size_t i = 0; i < KAP_COUNT(absences); i++)
+        check(d, kap_arena_printf(arena, "SUMMARY:%s", absences[i]), "-");
+    for (size_t i = 0; i < KAP_COUNT(shifts); i++)
+        check(d, kap_arena_printf(arena, "SUMMARY:%s", shifts[i]), "ann");
     kap_directory_free(d);
 }
 
