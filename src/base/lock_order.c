@@ -75,7 +75,7 @@ static const char *const order[] = {
     "handlers/snmptrap",
     "notify/dispatch",
     "notify/failing",
-    "handlers/sent_levels",
+    "handlers/smtp_token",
     "state/changes:report",
     "console/changes",
     "tasks/task",

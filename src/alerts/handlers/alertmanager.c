@@ -2,8 +2,8 @@
 #include "base/duration.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
-#include "alerts/handlers/sent_levels.h"
 #include "alerts/handlers/util.h"
+#include "alerts/state/table.h"
 
 /* https://prometheus.io/docs/alerting/latest/alerts_api/
  *
@@ -133,19 +133,6 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     return KAP_OK;
 }
 
-/* What identifies the alert at its Alertmanager, but for the level. Templates count as they are written: they may show the level. */
-static uint64_t hash_of_alert(const struct options *o, struct kap_str url, const struct kap_event *ev)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_buf_addf(&text, "%.*s\n%.*s\n%.*s\n%.*s", KAP_STR_ARG(url), KAP_STR_ARG(o->alert_name), KAP_STR_ARG(ev->task),
-                 KAP_STR_ARG(ev->id));
-    for (size_t i = 0; i < o->labels.n; i++) {
-        kap_buf_addf(&text, "\n%.*s=", KAP_STR_ARG(o->labels.v[i].key));
-        kap_pair_text(&o->labels.v[i], &text);
-    }
-    return kap_str_hash(kap_buf_str(&text));
-}
-
 static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                              struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -158,11 +145,11 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     const int64_t lasts = o->timeout_ns ? o->timeout_ns : c->timeout_ns ? c->timeout_ns : LASTS_NS;
     const int64_t from = at - KAP_MAX(ev->duration_ns, 0);
     const struct kap_str url = kap_or(o->url, c->url);
-    const unsigned ended = kap_sent_levels(hash_of_alert(o, url, ev), ev, env->has_peers);
+    const unsigned ended = kap_topics_find_levels_to_end(env->topics, ev, env->links.handler);
     kap_json_init(&j, &text, false);
     kap_json_array(&j);
     for (enum kap_level level = KAP_LEVEL_INFO; level <= KAP_LEVEL_CRITICAL; level++)
-        if (ended & KAP_LEVEL_BIT(level))
+        if (ended & 1U << level)
             KAP_TRY(write_alert(&r, o, level, (struct span){ from, at }));
     if (ev->level != KAP_LEVEL_OK)
         KAP_TRY(write_alert(&r, o, ev->level, (struct span){ from, now + lasts }));
@@ -193,6 +180,7 @@ static const struct kap_handler_need needs[] = {
 const struct kap_handler_type kap_handler_alertmanager = {
     .kind = "alertmanager",
     .deliver = KAP_DELIVER_INCIDENT,
+    .alert_per_level = true,
     .method = "alertmanager",
     .doc = "Sends alerts to Prometheus Alertmanager, and ends them on recovery.",
     .signature = "()",

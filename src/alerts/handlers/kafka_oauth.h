@@ -1,17 +1,17 @@
-/* Tokens for SASL/OAUTHBEARER of Kafka: one that is configured, or those of a token endpoint by the client credentials grant
- * (RFC 6749 section 4.4). librdkafka asks for the next one before a token ends.
+/* Tokens for SASL/OAUTHBEARER of Kafka: one that is configured, or those of a token endpoint (oauth.h).
+ * librdkafka asks for the next one before a token ends.
  * Ownership: a source is made for a producer and freed after it. Threads: those that poll the producer. */
 #ifndef KAP_ALERTS_HANDLERS_KAFKA_OAUTH_H
 #define KAP_ALERTS_HANDLERS_KAFKA_OAUTH_H
 
-#include "alerts/handlers/util.h"
+#include "alerts/handlers/oauth.h"
 
 #include <librdkafka/rdkafka.h>
 
 struct kap_kafka_oauth { /* as configured */
-    struct kap_str service, client_id, client_secret, token_url, tenant_id, access_token;
-    struct kap_strings scopes;
-    struct kap_pairs parameters, extensions;
+    struct kap_str service, access_token;
+    struct kap_oauth_client client;
+    struct kap_pairs extensions;
     int64_t margin_ns; /* before its end a token is taken as ended */
 };
 

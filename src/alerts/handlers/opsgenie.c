@@ -114,6 +114,7 @@ const struct kap_handler_type kap_handler_opsgenie = {
     .config_needs = needs,
     .tests = tests,
     .build = build,
-    .gone = "the first API of OpsGenie ended in 2018: use opsGenie2, or jsm for Jira Service Management",
+    .gone = "the first API of OpsGenie ended in 2018, and the service closes on 5 April 2027: use jsm for Jira Service "
+            "Management",
     .error_member = "message",
 };

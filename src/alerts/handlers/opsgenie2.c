@@ -182,11 +182,20 @@ const struct kap_handler_need kap_opsgenie_needs[] = {
     { 0 },
 };
 
+#define CLOSING "Opsgenie closes on 5 April 2027: use the handler jsm, for Jira Service Management"
+
+/* Other services offer the same API. */
+static const char *foresee(const void *options, const void *config)
+{
+    const struct kap_opsgenie_config *c = config;
+    return c && c->url.n && strcasestr(c->url.p, ".opsgenie.com") ? CLOSING : NULL;
+}
+
 const struct kap_handler_type kap_handler_opsgenie2 = {
     .kind = "opsgenie2",
     .deliver = KAP_DELIVER_INCIDENT,
     .method = "opsGenie2",
-    .doc = "Creates alerts in OpsGenie, and closes them or adds a note on recovery.",
+    .doc = "Creates alerts in OpsGenie, and closes them or adds a note on recovery. " CLOSING ".",
     .signature = "()",
     .options_size = sizeof(struct kap_opsgenie_options),
     .init = kap_opsgenie_init,
@@ -196,6 +205,7 @@ const struct kap_handler_type kap_handler_opsgenie2 = {
     .config_init = config_init,
     .config_props = kap_opsgenie_config_props,
     .config_needs = kap_opsgenie_needs,
+    .foresee = foresee,
     .tests = kap_opsgenie_tests,
     .build = kap_opsgenie_build,
     .wants_text = true,

@@ -13,6 +13,8 @@
 #include <netdb.h>
 #include <unistd.h>
 
+#define EXCHANGE_SCOPE "https://outlook.office365.com/.default"
+
 struct options {
     struct kap_strings to, to_templates;
 };
@@ -20,6 +22,7 @@ struct options {
 struct config {
     bool enabled, no_verify, global, state_changes_only;
     struct kap_str host, username, password, from;
+    struct kap_oauth_client oauth;
     int64_t port, idle_timeout_ns;
     struct kap_strings to, to_templates;
 };
@@ -43,8 +46,20 @@ static const struct kap_prop config_props[] = {
     KAP_CONFIG(INT, port, "port",
                "Port of the mail server. On 465 the connection starts with TLS, on others TLS is used if the server "
                "offers it."),
-    KAP_CONFIG(STRING, username, "username", "User name."),
+    KAP_CONFIG(STRING, username, "username", "User name. Default for XOAUTH2: the address of the sender."),
     KAP_SECRET(password, "password", "Password."),
+    KAP_CONFIG(STRING, oauth.id, "oauth-client-id", "Client ID at a token endpoint. With it the login is by XOAUTH2."),
+    KAP_SECRET(oauth.secret, "oauth-client-secret", "Secret of that client."),
+    KAP_CONFIG(STRING, oauth.tenant_id, "oauth-tenant-id", "Tenant of Microsoft 365."),
+    KAP_CONFIG(STRING, oauth.token_url, "oauth-token-url", "URL of the token endpoint. Default: that of the tenant."),
+    KAP_CONFIG(STRINGS, oauth.scopes, "oauth-scopes", "Scopes to ask for. Default with a tenant: " EXCHANGE_SCOPE "."),
+    { .kind = KAP_PROP_CALL,
+      .from_file = true,
+      .sensitive = true,
+      .option = "oauth-parameters",
+      .offset = offsetof(struct config, oauth.parameters),
+      .set = kap_pairs_add_text,
+      .doc = "Additional parameters of token requests." },
     KAP_CONFIG(BOOL, no_verify, "no-verify", "Do not verify the certificate of the server."),
     KAP_CONFIG(DURATION, idle_timeout_ns, "idle-timeout", "Not used: each message has its own connection."),
     KAP_CONFIG(STRING, from, "from", "Sender."),
@@ -68,6 +83,17 @@ static void config_init(void *config)
     c->idle_timeout_ns = 30 * KAP_S;
 }
 
+static enum kap_status check_oauth(const struct kap_oauth_client *o, struct kap_error *err)
+{
+    const bool has_endpoint = o->tenant_id.n || o->token_url.n;
+    if (!o->id.n && !o->secret.n && !has_endpoint)
+        return KAP_OK;
+    if (!o->id.n || !o->secret.n)
+        return kap_fail(err, KAP_EINVAL, "a login by OAuth needs oauth-client-id and oauth-client-secret");
+    return has_endpoint ? KAP_OK
+                        : kap_fail(err, KAP_EINVAL, "a login by OAuth needs oauth-tenant-id or oauth-token-url");
+}
+
 static enum kap_status config_check(const void *config, struct kap_error *err)
 {
     const struct config *c = config;
@@ -80,7 +106,16 @@ static enum kap_status config_check(const void *config, struct kap_error *err)
     for (size_t i = 0; i < c->to.n; i++)
         if (!memchr(c->to.v[i].p, '@', c->to.v[i].n))
             return kap_fail(err, KAP_EINVAL, "invalid to email address: \"%.*s\"", KAP_STR_ARG(c->to.v[i]));
-    return KAP_OK;
+    return check_oauth(&c->oauth, err);
+}
+
+static const char *foresee(const void *options, const void *config)
+{
+    const struct config *c = config;
+    if (!c || !c->password.n || c->oauth.id.n || !kap_str_is_nocase(c->host, "smtp.office365.com"))
+        return NULL;
+    return "Microsoft 365 turns logins by password off by default at the end of December 2026: set oauth-tenant-id, "
+           "oauth-client-id and oauth-client-secret";
 }
 
 static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
@@ -157,6 +192,14 @@ static const char *own_name(struct kap_str hostname, struct kap_arena *arena)
     return name;
 }
 
+static struct kap_oauth_request make_token_request(struct kap_oauth_client client, struct kap_arena *arena)
+{
+    struct kap_str exchange = KAP_STR(EXCHANGE_SCOPE);
+    if (client.tenant_id.n && !client.scopes.n)
+        client.scopes = (struct kap_strings){ &exchange, 1 };
+    return client.id.n ? kap_oauth_make_request(&client, arena) : (struct kap_oauth_request){ 0 };
+}
+
 static struct kap_smtp_server server_of(const struct config *c, const struct kap_handler_env *env,
                                         struct kap_arena *arena)
 {
@@ -165,7 +208,8 @@ static struct kap_smtp_server server_of(const struct config *c, const struct kap
     return (struct kap_smtp_server){
         .url = kap_str(kap_arena_printf(arena, "%s://" KAP_HOST_FORMAT ":%d/%.*s", c->port == 465 ? "smtps" : "smtp",
                                         KAP_HOST_ARG(c->host), (int)c->port, KAP_STR_ARG(kap_buf_str(&name)))),
-        .username = c->username,
+        .username = c->oauth.id.n ? kap_or(c->username, kap_mail_address(c->from)) : c->username,
+        .oauth = make_token_request(c->oauth, arena),
         .password = c->password,
         .from = kap_mail_address(c->from),
         .no_verify = c->no_verify,
@@ -261,6 +305,7 @@ const struct kap_handler_type kap_handler_smtp = {
     .config_props = config_props,
     .config_needs = needs,
     .config_check = config_check,
+    .foresee = foresee,
     .tests = tests,
     .send = send_mail,
 };

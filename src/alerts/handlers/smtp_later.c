@@ -123,6 +123,8 @@ static void copy_server(struct later *l, const struct kap_smtp_server *server)
                                           .password = kap_arena_str(l->arena, server->password),
                                           .from = kap_arena_str(l->arena, server->from),
                                           .no_verify = server->no_verify };
+    if (server->oauth.url.n)
+        l->server.oauth = kap_oauth_copy_request(&server->oauth, l->arena);
 }
 
 /* With the lock; false: there is no room. */

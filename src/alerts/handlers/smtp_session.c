@@ -1,5 +1,6 @@
 #include "alerts/handlers/smtp_session.h"
 
+#include "alerts/handlers/smtp_token.h"
 #include "base/http.h"
 #include "base/mem.h"
 #include "base/stopping.h"
@@ -12,12 +13,15 @@ enum tls { NOT_OFFERED, OFFERED, ASKED_FOR, REFUSED };
 /* Ways to log in, as CURLOPT_LOGIN_OPTIONS. libcurl alone would take the strongest one that it knows, which fails where passwords are
  * stored as hashes (DIGEST-MD5, CRAM-MD5) or logins need a domain (GSSAPI, NTLM). */
 #define PASSWORD_WAYS "AUTH=PLAIN;AUTH=LOGIN"
+#define TOKEN_WAYS "AUTH=XOAUTH2"
 #define OTHER_WAYS "AUTH=CRAM-MD5;AUTH=DIGEST-MD5;AUTH=NTLM"
 
 struct session {
     const struct kap_handler_env *env;
     enum tls tls;
-    bool has_password;
+    bool has_password;                 /* or a token */
+    const char *token;                 /* NULL: the login is not by XOAUTH2 */
+    bool takes_token;                  /* the latest EHLO offers XOAUTH2 */
     bool offers_login, takes_password; /* the latest EHLO: some way to log in; PLAIN or LOGIN */
     const struct kap_smtp_mail *mail;
     size_t given;
@@ -67,12 +71,13 @@ static void note_logins(struct session *s, struct kap_str offer)
     if (offer.n < 5 || strncasecmp(offer.p, "AUTH ", 5) != 0)
         return;
     s->offers_login = true;
-    s->takes_password = false;
+    s->takes_password = s->takes_token = false;
     for (size_t at = 5, end; at < offer.n; at = end + 1) {
         for (end = at; end < offer.n && !isspace((unsigned char)offer.p[end]);)
             end++;
         const struct kap_str way = kap_strn(offer.p + at, end - at);
         s->takes_password |= kap_str_is_nocase(way, "PLAIN") || kap_str_is_nocase(way, "LOGIN");
+        s->takes_token |= kap_str_is_nocase(way, "XOAUTH2");
     }
 }
 
@@ -142,7 +147,9 @@ static enum kap_verdict judge(const struct session *s, CURLcode code, long reply
         kap_fail(err, KAP_EIO, "smtp: the server is stopping");
         return s->given == s->mail->text.n ? KAP_UNSURE : KAP_RETRY;
     }
-    if (reply >= 400 && s->said.n)
+    if (code == CURLE_LOGIN_DENIED && s->token && !s->takes_token)
+        kap_fail(err, KAP_EIO, "smtp: the server does not offer a login by XOAUTH2");
+    else if (reply >= 400 && s->said.n)
         kap_fail(err, KAP_EIO, "smtp: the server answered %.*s", KAP_STR_ARG(kap_buf_str(&s->said)));
     else
         kap_fail(err, KAP_EIO, "smtp: %s", *error ? error : curl_easy_strerror(code));
@@ -165,6 +172,7 @@ static void set_up(CURL *e, const struct kap_smtp_server *server, struct session
     if (server->username.n) {
         curl_easy_setopt(e, CURLOPT_USERNAME, kap_arena_str(arena, server->username).p);
         curl_easy_setopt(e, CURLOPT_PASSWORD, kap_arena_str(arena, server->password).p);
+        curl_easy_setopt(e, CURLOPT_XOAUTH2_BEARER, s->token);
     }
     curl_easy_setopt(e, CURLOPT_MAIL_FROM, kap_arena_printf(arena, "<%.*s>", KAP_STR_ARG(server->from)));
     curl_easy_setopt(e, CURLOPT_MAIL_RCPT, to);
@@ -213,23 +221,34 @@ enum kap_verdict kap_smtp_send(const struct kap_smtp_server *server, const struc
                                const struct kap_handler_env *env, struct kap_arena *arena,
                                struct kap_smtp_answer *answer, struct kap_error *err)
 {
+    KAP_AUTO_BUF struct kap_buf token = { 0 };
+    bool is_new_token = false;
+    *answer = (struct kap_smtp_answer){ 0 };
+    if (server->oauth.url.n && kap_smtp_get_token(&server->oauth, &token, &is_new_token, err) != KAP_OK) {
+        kap_wrap(err, "smtp");
+        return KAP_RETRY;
+    }
     struct attempt attempt;
     struct curl_slist *to = NULL;
     int *replies = KAP_ARENA_ARRAY(arena, int, mail->to.n + 1);
     for (size_t i = 0; i < mail->to.n; i++)
         to = curl_slist_append(to, kap_arena_printf(arena, "<%.*s>", KAP_STR_ARG(mail->to.v[i])));
     struct session s = new_session(server, mail, env, replies);
-    converse(server, &s, PASSWORD_WAYS, to, arena, &attempt);
-    if (attempt.code == CURLE_LOGIN_DENIED && s.offers_login && !s.takes_password) {
+    s.token = token.p;
+    converse(server, &s, s.token ? TOKEN_WAYS : PASSWORD_WAYS, to, arena, &attempt);
+    if (attempt.code == CURLE_LOGIN_DENIED && !s.token && s.offers_login && !s.takes_password) {
         kap_buf_done(&s.said);
         s = new_session(server, mail, env, replies);
         converse(server, &s, OTHER_WAYS, to, arena, &attempt);
     }
-    *answer = (struct kap_smtp_answer){ .reply = attempt.reply };
+    answer->reply = attempt.reply;
     if (attempt.code == CURLE_OK)
         find_deferred(&s, arena, &answer->deferred);
     const enum kap_verdict verdict = judge(&s, attempt.code, attempt.reply, attempt.error, err);
     curl_slist_free_all(to);
     kap_buf_done(&s.said);
-    return verdict;
+    if (!s.token || !s.takes_token || attempt.code != CURLE_LOGIN_DENIED)
+        return verdict;
+    kap_smtp_forget_token();
+    return is_new_token ? verdict : KAP_RETRY; /* A token may be revoked before it expires. */
 }

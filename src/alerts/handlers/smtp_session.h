@@ -3,13 +3,15 @@
 #ifndef KAP_ALERTS_HANDLERS_SMTP_SESSION_H
 #define KAP_ALERTS_HANDLERS_SMTP_SESSION_H
 
+#include "alerts/handlers/oauth.h"
 #include "alerts/notify/handler.h"
 #include "lang/pipeline/descriptor.h"
 
 struct kap_smtp_server {
     struct kap_str url; /* smtp://host:port/, with what EHLO says as its path */
     struct kap_str username, password;
-    struct kap_str from; /* an address */
+    struct kap_oauth_request oauth; /* Without a URL the login is by password. */
+    struct kap_str from;            /* an address */
     bool no_verify;
 };
 

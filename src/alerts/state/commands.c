@@ -384,8 +384,13 @@ static void arrived_late(struct kap_topics *ts, struct kap_reader *r, struct kap
     const enum kap_level level = (enum kap_level)(kap_get_u64(r, "level") & 3);
     for (size_t i = 0; o && !r->bad && i < o->nreceipts; i++) {
         struct kap_alert_receipt *c = &o->receipts[i];
-        if (c->level == level || kap_alert_receipt_is_pending(c) || !kap_str_eq(kap_sym_str(c->handler), handler))
+        if (c->level == level || !kap_str_eq(kap_sym_str(c->handler), handler))
             continue;
+        kap_alert_receipt_add_levels(c, 1U << level);
+        if (kap_alert_receipt_is_pending(c)) {
+            kap_effects_changed(ts, effects, o);
+            continue;
+        }
         c->level = c->confirmed = level;
         c->is_open = level != KAP_LEVEL_OK;
         c->is_behind = true;

@@ -5,6 +5,11 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
+static unsigned guess_levels(const struct kap_alert_receipt *r)
+{
+    return kap_alert_receipt_get_levels(r) | (kap_alert_receipt_is_pending(r) ? 1U << r->level : 0);
+}
+
 static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_receipt *theirs, bool take,
                           bool both_changed)
 {
@@ -25,6 +30,8 @@ static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_recei
         r->is_behind |= r->level != o->level && (ours.is_behind || theirs->is_behind);
         return;
     }
+    if (both_changed && !is_same)
+        kap_alert_receipt_add_levels(r, guess_levels(&ours) | guess_levels(theirs));
     const bool both_notified = both_changed && !is_new && ours.queued_ns && theirs->queued_ns;
     r->is_unsure |= both_notified && ours.is_open != theirs->is_open;
     r->is_unsure |= both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level;
@@ -100,7 +107,9 @@ void kap_occurrence_note_behind(struct kap_occurrence *o, const struct kap_occur
     for (size_t i = 0; i < other->nreceipts; i++) {
         const struct kap_alert_receipt *theirs = &other->receipts[i];
         struct kap_alert_receipt *r = kap_alert_receipt_find(o, theirs->handler, theirs->destination.address);
-        if (r && r->destination.options)
-            r->is_unsure |= kap_alert_receipt_is_pending(theirs) && theirs->confirmed != r->level;
+        if (!r || !r->destination.options || !kap_alert_receipt_is_pending(theirs) || theirs->confirmed == r->level)
+            continue;
+        r->is_unsure = true;
+        kap_alert_receipt_add_levels(r, guess_levels(theirs));
     }
 }

@@ -1,5 +1,6 @@
 #include "alerts/state/occurrence.h"
 
+#include "alerts/notify/destination.h"
 #include "base/mem.h"
 #include "base/small.h"
 
@@ -36,10 +37,15 @@ bool kap_occurrence_owes(const struct kap_occurrence *o)
 static void begin(struct kap_occurrence *o, int64_t mark_ns)
 {
     for (size_t i = o->nreceipts; i-- > 0;) {
-        const struct kap_alert_receipt *r = &o->receipts[i];
-        if (r->level == KAP_LEVEL_OK && !r->is_open && !r->is_unsure &&
-            !(r->is_late && kap_alert_receipt_is_pending(r)))
-            kap_alert_receipt_remove(o, &o->receipts[i]);
+        struct kap_alert_receipt *r = &o->receipts[i];
+        const bool is_pending = kap_alert_receipt_is_pending(r);
+        if (r->level != KAP_LEVEL_OK || r->is_open || r->is_unsure || (r->is_late && is_pending))
+            continue;
+        const unsigned unended = is_pending && r->destination.options ? kap_alert_receipt_get_levels(r) : 0;
+        if (unended && !kap_is_contact(kap_sym_str(r->handler)))
+            *r = (struct kap_alert_receipt){ r->handler, r->destination, .doubtful = unended & 0xf };
+        else
+            kap_alert_receipt_remove(o, r);
     }
     kap_free(KAP_STEAL(o->acknowledged));
     o->marks = (struct kap_alert_marks){ .began_ns = mark_ns };

@@ -47,6 +47,7 @@ struct kap_alert_receipt {
     bool is_unsure : 1;              /* it may have another level than this one */
     bool is_late : 1;                /* the latest notification was not that of a new event */
     bool is_former : 1;              /* and went to a destination that the handler no longer has */
+    unsigned doubtful : 4;           /* bits of further levels that may have arrived since the last success */
 };
 
 /* The progress through the steps of one schedule. Times are of the wall clock. */
@@ -131,6 +132,18 @@ struct kap_escalation *kap_escalation_find(const struct kap_occurrence *o, struc
 static inline bool kap_alert_receipt_is_pending(const struct kap_alert_receipt *r)
 {
     return r->result == KAP_RESULT_QUEUED || r->result == KAP_RESULT_RETRYING;
+}
+
+/* The bits (1 << level) of the problems that the destination may have, apart from pending notifications. */
+static inline unsigned kap_alert_receipt_get_levels(const struct kap_alert_receipt *r)
+{
+    return (r->doubtful | 1U << r->confirmed) & ~(1U << KAP_LEVEL_OK);
+}
+
+/* These levels may have arrived too. Call it before `confirmed` changes without a success. */
+static inline void kap_alert_receipt_add_levels(struct kap_alert_receipt *r, unsigned levels)
+{
+    r->doubtful = (kap_alert_receipt_get_levels(r) | levels) & 0xe;
 }
 
 /* cells.c: the binary form for the log, the disk and joining members. Reading replaces; after an error the cells are

@@ -237,11 +237,13 @@ static bool is_open_elsewhere(const struct kap_topics *ts, const struct kap_occu
 static bool has_incidents(const struct kap_topics *ts, const struct kap_alert_receipt *r, const struct kap_handler *h)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = h ? NULL : kap_arena_new_small();
-    if (!kap_is_contact(kap_sym_str(r->handler)) || !r->destination.options) /* only damaged cells lack them */
+    if (!r->destination.options) /* only damaged cells lack them */
         return true;
     const struct kap_handler_type *type = h ? h->type
                                             : kap_topics_type(ts, kap_destination_kind(r->destination.options, arena));
-    return type && type->deliver == KAP_DELIVER_INCIDENT;
+    if (type && type->alert_per_level) /* The end of another row would not end the alert of this one. */
+        return false;
+    return !kap_is_contact(kap_sym_str(r->handler)) || (type && type->deliver == KAP_DELIVER_INCIDENT);
 }
 
 /* `h` NULL: the handler is gone. */
@@ -551,6 +553,7 @@ static void check_pending(struct kap_review *v)
         if (!kap_alert_receipt_is_pending(r) || driver->has_pending(driver->ctx, kap_row_name_of(v->o)))
             continue;
         r->is_unsure |= r->is_late;
+        kap_alert_receipt_add_levels(r, 1U << r->level);
         r->result = KAP_RESULT_NONE;
     }
 }

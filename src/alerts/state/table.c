@@ -385,6 +385,10 @@ static struct kap_alert_receipt *receipt_with(const struct kap_occurrence *o, co
 static bool note_result(struct kap_alert_receipt *r, const struct kap_notification_result *n)
 {
     const bool is_latest = r->delivery == n->tag && kap_alert_receipt_is_pending(r);
+    if (n->result == KAP_RESULT_SENT)
+        r->doubtful = 0;
+    else
+        kap_alert_receipt_add_levels(r, 1U << n->level);
     if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !r->is_late))
         r->confirmed = n->level;
     if (!is_latest)
@@ -439,4 +443,34 @@ bool kap_topics_has_sent_problem(struct kap_topics *ts, struct kap_row_name row,
         found |= o->receipts[i].confirmed != KAP_LEVEL_OK && kap_str_eq(kap_sym_str(o->receipts[i].handler), handler);
     kap_unlock(&ts->lock);
     return found;
+}
+
+/* The levels at which other alerts of the same task and event ID are open at the destination. */
+static unsigned find_shared_levels(const struct kap_topics *ts, const struct kap_occurrence *o,
+                                   struct kap_destination to)
+{
+    unsigned levels = 0;
+    const struct kap_occurrence *other;
+    for (size_t at = 0; (other = kap_table_match(&ts->table.by_alert, o->alert, &at));)
+        for (size_t i = 0; other != o && other->alert == o->alert && i < other->nreceipts; i++)
+            if (other->receipts[i].destination.options == to.options && other->receipts[i].confirmed == other->level)
+                levels |= 1U << other->level;
+    return levels;
+}
+
+unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+{
+    const unsigned others = 0xeU & ~(1U << ev->level);
+    const struct kap_notification_result n = { .handler = handler,
+                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
+    unsigned levels = ev->previous == KAP_LEVEL_OK ? 0 : others;
+    if (!ts)
+        return levels;
+    kap_lock(&ts->lock);
+    const struct kap_occurrence *o = kap_row_find(ts, ev->topic, ev->id);
+    const struct kap_alert_receipt *r = o ? receipt_with(o, &n) : NULL;
+    if (r && (kap_alert_receipt_get_levels(r) || ev->level != KAP_LEVEL_OK))
+        levels = kap_alert_receipt_get_levels(r) & others & ~find_shared_levels(ts, o, r->destination);
+    kap_unlock(&ts->lock);
+    return levels;
 }

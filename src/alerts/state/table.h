@@ -92,6 +92,9 @@ struct kap_notification_result {
 bool kap_topics_result(struct kap_topics *ts, const struct kap_notification_result *r);
 /* Whether the latest notification that has arrived at the handler was a problem. */
 bool kap_topics_has_sent_problem(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler);
+/* For handlers with `alert_per_level`: the bits (1 << level) of the other levels that the delivery of this event has to end. They
+ * follow from the results of earlier deliveries. If these are not known, or `ts` is NULL, all levels count. Any thread. */
+unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
 
 /* ---- reviews and commands ---- */
 

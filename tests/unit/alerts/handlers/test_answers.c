@@ -8,7 +8,6 @@
 #include "base/blocked.h"
 #include "alerts/handlers/mail.h"
 #include "alerts/handlers/markup.h"
-#include "alerts/handlers/sent_levels.h"
 
 #define CASE(t, ...) \
     { \
@@ -643,8 +642,8 @@ TEST(data_are_no_templates)
     kap_arena_free(m.arena);
 }
 
-/* One alert for each level: it ends when the event has another level, and only alerts that fired are ended. A
- * recovery ends all that fired: the request that ended one of them may not have arrived. */
+/* One alert for each level: it ends when the event has another level. Without an alert table all other levels are ended;
+ * state/test_owed.c tests which ones the table chooses. */
 TEST(alertmanager_keeps_and_ends)
 {
     static const char options[] = "{\"labels\":{\"team\":\"{{ index .Tags \\\"h\\\" }}\",\"as\":\"{{ .Level }}\"}}";
@@ -656,48 +655,25 @@ TEST(alertmanager_keeps_and_ends)
     ev->level = KAP_LEVEL_WARNING;
     ev->previous = KAP_LEVEL_CRITICAL;
     sent = body_of(&kap_handler_alertmanager, options, ev);
-    assert_int_equal(json_array_size(sent), 2);
-    assert_string_equal(text_at(sent, "0.labels.severity"), "critical");
-    assert_string_equal(text_at(sent, "0.labels.as"), "CRITICAL"); /* as it was sent */
-    assert_string_equal(text_at(sent, "0.endsAt"), "1970-01-01T00:00:01Z");
-    assert_string_equal(text_at(sent, "1.labels.severity"), "warning");
-    assert_string_equal(text_at(sent, "1.labels.alertname"), "task-t");
-    assert_string_equal(text_at(sent, "1.labels.alert_id"), "ID");
-    assert_string_equal(text_at(sent, "1.labels.team"), "a");
-    assert_string_equal(text_at(sent, "1.annotations.summary"), "ID CRITICAL");
-    assert_true(strcmp(text_at(sent, "1.endsAt"), "2027") > 0);
+    assert_int_equal(json_array_size(sent), 3);
+    assert_string_equal(text_at(sent, "1.labels.severity"), "critical");
+    assert_string_equal(text_at(sent, "1.labels.as"), "CRITICAL"); /* as it was sent */
+    assert_string_equal(text_at(sent, "1.endsAt"), "1970-01-01T00:00:01Z");
+    assert_string_equal(text_at(sent, "2.labels.severity"), "warning");
+    assert_string_equal(text_at(sent, "2.labels.alertname"), "task-t");
+    assert_string_equal(text_at(sent, "2.labels.alert_id"), "ID");
+    assert_string_equal(text_at(sent, "2.labels.team"), "a");
+    assert_string_equal(text_at(sent, "2.annotations.summary"), "ID CRITICAL");
+    assert_true(strcmp(text_at(sent, "2.endsAt"), "2027") > 0);
     json_decref(sent);
     ev->level = KAP_LEVEL_OK;
     ev->previous = KAP_LEVEL_WARNING;
-    sent = body_of(&kap_handler_alertmanager, options, ev);
-    assert_int_equal(json_array_size(sent), 2);
-    assert_string_equal(text_at(sent, "0.labels.severity"), "warning");
-    assert_string_equal(text_at(sent, "1.labels.severity"), "critical");
-    assert_string_equal(text_at(sent, "1.endsAt"), "1970-01-01T00:00:01Z");
-    json_decref(sent);
-    ev->id = KAP_STR("opened before a restart");
     sent = body_of(&kap_handler_alertmanager, options, ev);
     assert_int_equal(json_array_size(sent), 3);
+    assert_string_equal(text_at(sent, "1.labels.severity"), "warning");
+    assert_string_equal(text_at(sent, "2.labels.severity"), "critical");
+    assert_string_equal(text_at(sent, "2.endsAt"), "1970-01-01T00:00:01Z");
     json_decref(sent);
-    kap_event_unref(ev);
-}
-
-/* CRITICAL is sent, WARNING never comes here: `match` excludes it, or another member has it. */
-TEST(levels_that_may_have_been_sent)
-{
-    struct kap_event *ev = event("skips", KAP_LEVEL_CRITICAL, 2);
-    assert_int_equal(kap_sent_levels(1, ev, false), 0);
-    assert_int_equal(kap_sent_levels(1, ev, false), 0); /* another attempt */
-    assert_int_equal(kap_sent_levels(2, ev, true), 0);
-    ev->level = KAP_LEVEL_OK;
-    ev->previous = KAP_LEVEL_WARNING;
-    assert_int_equal(kap_sent_levels(1, ev, false), KAP_LEVEL_BIT(KAP_LEVEL_CRITICAL));
-    assert_int_equal(kap_sent_levels(2, ev, true), KAP_LEVEL_BIT(KAP_LEVEL_INFO) | KAP_LEVEL_BIT(KAP_LEVEL_WARNING) |
-                                                       KAP_LEVEL_BIT(KAP_LEVEL_CRITICAL));
-    ev->time_ns += 1000; /* it opens again */
-    ev->level = KAP_LEVEL_WARNING;
-    ev->previous = KAP_LEVEL_OK;
-    assert_int_equal(kap_sent_levels(1, ev, false), 0);
     kap_event_unref(ev);
 }
 

@@ -20,6 +20,51 @@ WORLD_TEST(a_pager_gets_the_end_during_a_silence_and_a_chat_after_it)
     assert_int_equal(w->last.previous, KAP_LEVEL_CRITICAL);
 }
 
+/* What the handler "pager" has to end if it delivers an event of that level now. Both members agree. */
+static unsigned find_levels_to_end(struct world *w, enum kap_level level)
+{
+    struct kap_event *ev = event_now(w, "t", "x", level);
+    ev->previous = KAP_LEVEL_INFO;
+    const unsigned levels = kap_topics_find_levels_to_end(leader(w), ev, KAP_STR("pager"));
+    assert_int_equal(kap_topics_find_levels_to_end(follower(w), ev, KAP_STR("pager")), levels);
+    kap_event_unref(ev);
+    return levels;
+}
+
+WORLD_TEST(only_the_level_that_has_arrived_is_ended_also_after_a_restart)
+{
+    add_handler(w, "pager", ", match: 'level() != INFO'");
+    raise_level(w, KAP_LEVEL_INFO);
+    assert_int_equal(find_levels_to_end(w, KAP_LEVEL_WARNING), 0);
+    raise_level(w, KAP_LEVEL_WARNING);
+    assert_int_equal(find_levels_to_end(w, KAP_LEVEL_WARNING), 0);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    raise_level(w, KAP_LEVEL_INFO);
+    restart(w, w->leader);
+    assert_int_equal(find_levels_to_end(w, KAP_LEVEL_OK), 1U << KAP_LEVEL_CRITICAL);
+    w->is_stalled = true; /* The next occurrence begins before the end has arrived. */
+    raise_level(w, KAP_LEVEL_OK);
+    raise_level(w, KAP_LEVEL_WARNING);
+    assert_int_equal(find_levels_to_end(w, KAP_LEVEL_OK), 1U << KAP_LEVEL_CRITICAL);
+    assert_int_equal(find_levels_to_end(w, KAP_LEVEL_WARNING), 1U << KAP_LEVEL_CRITICAL);
+}
+
+WORLD_TEST(the_level_of_a_dropped_delivery_is_ended_until_one_succeeds)
+{
+    add_handler(w, "pager", "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    w->is_stalled = true;
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    const struct notification replaced = w->last;
+    raise_level(w, KAP_LEVEL_INFO);
+    report(w, &replaced, KAP_RESULT_NONE);
+    restart(w, w->leader);
+    assert_int_equal(find_levels_to_end(w, KAP_LEVEL_INFO), 1U << KAP_LEVEL_WARNING | 1U << KAP_LEVEL_CRITICAL);
+    w->is_stalled = false;
+    settle(w);
+    assert_int_equal(find_levels_to_end(w, KAP_LEVEL_OK), 1U << KAP_LEVEL_INFO);
+}
+
 WORLD_TEST(a_pager_gets_the_end_outside_its_hours)
 {
     add_handler(w, "pager", DAYTIME);

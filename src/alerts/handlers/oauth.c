@@ -1,0 +1,118 @@
+#include "alerts/handlers/oauth.h"
+
+#include "base/blocked.h"
+#include "base/duration.h"
+#include "base/http.h"
+#include "base/percent.h"
+
+#define TIMEOUT_S 10L
+#define LONGEST_LIFE_NS (365 * 24 * KAP_HOUR)
+
+/* --- tokens --- */
+
+static size_t take_body(char *p, size_t size, size_t n, void *ctx)
+{
+    kap_buf_addn(ctx, p, size * n);
+    return size * n;
+}
+
+/* The endpoint's answer: {"access_token": "..", "expires_in": seconds}. */
+static enum kap_status read_answer(struct kap_str body, long status, struct kap_buf *token, int64_t *life_ns,
+                                   struct kap_error *err)
+{
+    json_t *tree = json_loadb(body.p, body.n, 0, NULL);
+    const char *text = json_string_value(json_object_get(tree, "access_token"));
+    const json_t *seconds = json_object_get(tree, "expires_in");
+    const int64_t life_s = KAP_MIN(KAP_MAX(json_integer_value(seconds), 0), LONGEST_LIFE_NS / KAP_S);
+    *life_ns = json_is_integer(seconds) ? life_s * KAP_S : KAP_HOUR;
+    kap_buf_adds(token, text ? text : "");
+    json_decref(tree);
+    return token->n ? KAP_OK
+                    : kap_fail(err, KAP_EIO, "the token endpoint answered %ld: %.*s", status,
+                               (int)KAP_MIN(body.n, (size_t)200), body.p);
+}
+
+/* Once; `form` has the client's ID and secret, or they go as HTTP Basic. */
+static enum kap_status ask(const struct kap_oauth_request *s, const char *form, bool basic, struct kap_buf *token,
+                           int64_t *life_ns, long *status, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf body = { .max = 65536 };
+    CURL *e = curl_easy_init();
+    if (!e)
+        return kap_fail(err, KAP_EINTERNAL, "cannot start an HTTP request");
+    kap_http_url(e, s->url);
+    kap_http_set_up(e, (struct kap_http_tls){ 0 });
+    curl_easy_setopt(e, CURLOPT_POSTFIELDS, form);
+    if (basic) {
+        curl_easy_setopt(e, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
+        curl_easy_setopt(e, CURLOPT_USERNAME, s->id.p);
+        curl_easy_setopt(e, CURLOPT_PASSWORD, s->secret.p);
+    }
+    curl_easy_setopt(e, CURLOPT_TIMEOUT, TIMEOUT_S);
+    curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_body);
+    curl_easy_setopt(e, CURLOPT_WRITEDATA, &body);
+    const CURLcode code = kap_http_perform(e, NULL);
+    *status = 0;
+    curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, status);
+    curl_easy_cleanup(e);
+    if (code != CURLE_OK)
+        return kap_fail(err, KAP_EIO, "the token endpoint: %s", kap_blocked_problem(code, NULL));
+    return read_answer(kap_buf_str(&body), *status, token, life_ns, err);
+}
+
+/* RFC 6749, 2.3.1: every server knows clients that log in by HTTP Basic; some want them in the form. */
+enum kap_status kap_oauth_fetch_token(const struct kap_oauth_request *r, struct kap_buf *token, int64_t *life_ns,
+                                      struct kap_error *err)
+{
+    long status = 0;
+    const enum kap_status st = ask(r, r->form.p, true, token, life_ns, &status, err);
+    if (st == KAP_OK || status / 100 != 4)
+        return st;
+    KAP_AUTO_FREE char *form = kap_asprintf("%s&client_id=%s&client_secret=%s", r->form.p, r->id.p, r->secret.p);
+    return ask(r, form, false, token, life_ns, &status, err);
+}
+
+/* --- requests --- */
+
+static void add_field(struct kap_buf *form, const char *name, struct kap_str value)
+{
+    kap_buf_addf(form, "%s%s=", form->n ? "&" : "", name);
+    kap_url_escape(form, value);
+}
+
+static void write_form(const struct kap_oauth_client *c, struct kap_buf *form)
+{
+    KAP_AUTO_BUF struct kap_buf scopes = { 0 };
+    bool has_grant = false;
+    for (size_t i = 0; i < c->parameters.n; i++)
+        has_grant |= kap_str_is(c->parameters.v[i].key, "grant_type");
+    if (!has_grant)
+        add_field(form, "grant_type", KAP_STR("client_credentials"));
+    for (size_t i = 0; i < c->scopes.n; i++)
+        kap_buf_addf(&scopes, "%s%.*s", i ? " " : "", KAP_STR_ARG(c->scopes.v[i]));
+    if (scopes.n)
+        add_field(form, "scope", kap_buf_str(&scopes));
+    for (size_t i = 0; i < c->parameters.n; i++)
+        add_field(form, c->parameters.v[i].key.p, c->parameters.v[i].value.s);
+}
+
+struct kap_oauth_request kap_oauth_make_request(const struct kap_oauth_client *c, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf url = { 0 }, form = { 0 }, id = { 0 }, secret = { 0 };
+    if (c->token_url.n)
+        kap_buf_add(&url, c->token_url);
+    else
+        kap_buf_addf(&url, "https://login.microsoftonline.com/%.*s/oauth2/v2.0/token", KAP_STR_ARG(c->tenant_id));
+    write_form(c, &form);
+    kap_url_escape(&id, c->id);
+    kap_url_escape(&secret, c->secret);
+    const struct kap_oauth_request r = { kap_buf_str(&url), kap_buf_str(&form), kap_buf_str(&id),
+                                         kap_buf_str(&secret) };
+    return kap_oauth_copy_request(&r, arena);
+}
+
+struct kap_oauth_request kap_oauth_copy_request(const struct kap_oauth_request *r, struct kap_arena *arena)
+{
+    return (struct kap_oauth_request){ kap_arena_str(arena, r->url), kap_arena_str(arena, r->form),
+                                       kap_arena_str(arena, r->id), kap_arena_str(arena, r->secret) };
+}

@@ -1,0 +1,50 @@
+#include "alerts/handlers/smtp_token.h"
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/lock.h"
+
+#define MARGIN_NS KAP_MINUTE /* A token must outlast the session. */
+
+static struct {
+    kap_mutex lock;   /* Protects the other members. It is not held during a request. */
+    uint64_t request; /* Its hash: a change of the configuration needs another token. */
+    struct kap_buf token;
+    int64_t until_ns; /* monotonic */
+} kept = { .lock = KAP_MUTEX("handlers/smtp_token") };
+
+static uint64_t hash_request(const struct kap_oauth_request *r)
+{
+    KAP_AUTO_FREE char *text = kap_asprintf("%s\n%s\n%s\n%s", r->url.p, r->form.p, r->id.p, r->secret.p);
+    return kap_str_hash(kap_str(text));
+}
+
+enum kap_status kap_smtp_get_token(const struct kap_oauth_request *request, struct kap_buf *token, bool *ret_is_new,
+                                   struct kap_error *err)
+{
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    const uint64_t hash = hash_request(request);
+    kap_lock(&kept.lock);
+    if (kept.request == hash && now_ns < kept.until_ns)
+        kap_buf_add(token, kap_buf_str(&kept.token));
+    kap_unlock(&kept.lock);
+    *ret_is_new = token->n == 0;
+    if (token->n)
+        return KAP_OK;
+    int64_t life_ns;
+    KAP_TRY(kap_oauth_fetch_token(request, token, &life_ns, err));
+    kap_lock(&kept.lock);
+    kept.request = hash;
+    kept.until_ns = now_ns + life_ns - MARGIN_NS;
+    kap_buf_reset(&kept.token);
+    kap_buf_add(&kept.token, kap_buf_str(token));
+    kap_unlock(&kept.lock);
+    return KAP_OK;
+}
+
+void kap_smtp_forget_token(void)
+{
+    kap_lock(&kept.lock);
+    kap_buf_reset(&kept.token);
+    kap_unlock(&kept.lock);
+}
