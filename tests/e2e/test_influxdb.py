@@ -282,6 +282,26 @@ class QueriesAndWrites(SharedServers):
         override(member, '', {'remove': ['three']})
         three.stop()
 
+    def test_each_release_gets_right_times_and_all_good_lines(self):
+        member, at = self.member, (START + 3723) * 10**9 + 123456789
+        units = {'n': 1, 'us': 10**3, 'ms': 10**6, 's': 10**9, 'm': 60 * 10**9, 'h': 3600 * 10**9}
+        for version in InfluxDBMock.RELEASES:
+            mock, name = InfluxDBMock(version, buckets=['o']), 'v' + version.replace('.', '')
+            self.addCleanup(mock.stop)
+            override(member, '', {'add': {'name': name, 'enabled': True, 'urls': [mock.url], 'disable-subscriptions': True}})
+            define(member, name, ''.join(f"stream|from().measurement('{name}')|influxDBOut().cluster('{name}').database('o')"
+                                         f".measurement('{unit}').precision('{unit}').buffer(6)\n" for unit in units), 'stream')
+            member.write(''.join(f'{name},host={i} v={i}{"i" * (i % 2)} {at}\n' for i in range(6)), 'd')
+            wait_for(f'the points in {version}', lambda m=mock: len(m.buckets['o']) >= 3 * len(units))
+            self.assertCountEqual([(unit, fields['v'], ns) for unit, _, fields, ns in mock.buckets['o']],
+                                  [(unit, v, at - at % ns) for unit, ns in units.items() for v in (0, 2, 4)], version)
+            if mock.major == 3:
+                refused = member.client('kapacitor-ctl', 'queue', 'export', '-refused', name)[1].splitlines()
+                self.assertCountEqual([line for line in refused if not line.startswith('#')],
+                                      [f'{unit},host={v} v={v}i {at - at % ns}' for unit, ns in units.items() for v in (1, 3, 5)])
+            call(member, 'DELETE', f'/tasks/{name}')
+            override(member, '', {'remove': [name]})
+
     def test_a_long_series_is_one_batch_with_each_release(self):
         """Results in several chunks, which InfluxDB 3.0 to 3.6 do not mark: each series is one batch."""
         member = self.member

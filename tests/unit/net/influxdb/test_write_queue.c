@@ -511,7 +511,8 @@ TEST_WITH(only_the_lines_that_a_refusal_names_are_set_aside, set_up_disk, tear_d
     assert_int_equal(count.done, 6);
     restart();
     assert_int_equal(kap_write_queue_retry(queue), 2);
-    answers("bg", 204, "");
+    answers("b", 204, "");
+    answers("g", 204, "");
 }
 
 TEST_WITH(stored_times_are_sent_in_a_precision_that_all_versions_know, set_up_disk, tear_down_disk)
