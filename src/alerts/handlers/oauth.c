@@ -76,18 +76,14 @@ enum kap_status kap_oauth_fetch_token(const struct kap_oauth_request *r, struct 
 
 static void add_field(struct kap_buf *form, const char *name, struct kap_str value)
 {
-    kap_buf_addf(form, "%s%s=", form->n ? "&" : "", name);
+    kap_buf_addf(form, "&%s=", name);
     kap_url_escape(form, value);
 }
 
 static void write_form(const struct kap_oauth_client *c, struct kap_buf *form)
 {
     KAP_AUTO_BUF struct kap_buf scopes = { 0 };
-    bool has_grant = false;
-    for (size_t i = 0; i < c->parameters.n; i++)
-        has_grant |= kap_str_is(c->parameters.v[i].key, "grant_type");
-    if (!has_grant)
-        add_field(form, "grant_type", KAP_STR("client_credentials"));
+    kap_buf_adds(form, "grant_type=client_credentials");
     for (size_t i = 0; i < c->scopes.n; i++)
         kap_buf_addf(&scopes, "%s%.*s", i ? " " : "", KAP_STR_ARG(c->scopes.v[i]));
     if (scopes.n)

@@ -10,7 +10,7 @@ struct kap_oauth_client { /* as configured */
     struct kap_str token_url; /* empty: that of the tenant at Microsoft */
     struct kap_str tenant_id;
     struct kap_strings scopes;
-    struct kap_pairs parameters; /* A grant_type among them replaces client_credentials. */
+    struct kap_pairs parameters;
 };
 
 struct kap_oauth_request {
