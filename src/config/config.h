@@ -180,7 +180,8 @@ struct kap_config_alert { /* [alert] */
     int64_t delay_per_member_ns, full_sync_interval_ns;
     int64_t give_up_after_ns; /* 0: never */
     int64_t forget_after_ns;  /* 0: never */
-    int64_t single_messages;  /* 0: all */
+    int64_t resolve_timeout_ns;
+    int64_t single_messages; /* 0: all */
     bool answer_links;
     int64_t history_size, history_age_ns; /* bytes, 0: none is kept; 0: any age */
 };
