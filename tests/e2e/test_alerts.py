@@ -663,14 +663,15 @@ class OneServer(Alerts):
         wait_for('all have arrived', lambda: len(seen(sink)) == 3)
         self.assertEqual(seen(sink), [('marker', 'CRITICAL'), ('a', 'CRITICAL'), ('a', 'OK')])
 
-    def test_a_program_that_runs_at_a_stop_is_not_run_again(self):
+    def test_a_program_that_runs_at_a_stop_finishes_and_is_not_run_again(self):
         out = self.member.folder / 'ran'
-        self.task('one', self.script + f".exec('/bin/sh', '-c', 'echo x >> {out}; sleep 20')")
+        self.task('one', self.script + f".exec('/bin/sh', '-c', 'echo x >> {out}; sleep 3; echo y >> {out}')")
         for n, host in enumerate('ab', 1):
             wait_for('the task runs', lambda: self.member.get('/tasks/one')['executing'])
             self.write('one', host, 20)
             wait_for('the program runs', lambda k=n: out.exists() and out.read_text().count('x') == k)
             self.assertEqual(self.member.stop(), 0)
+            self.assertEqual(out.read_text().count('y'), n)
             self.member.start()
         self.assertEqual(out.read_text().count('x'), 2)
 

@@ -276,12 +276,14 @@ class OneServer(Faults):
 
 class Release(Faults):
     """The optimised program has no debug information, and no sanitizer that provides a stack for signals."""
+    watchdog_us = 90000000
 
     def build(self):
         return RELEASE
 
     def environment(self):
-        return [*super().environment(), 'KAPACITOR_LOGGING_FORMAT=json', f'NOTIFY_SOCKET={self.systemd.getsockname()}', 'WATCHDOG_USEC=90000000']
+        return [*super().environment(), 'KAPACITOR_LOGGING_FORMAT=json', f'NOTIFY_SOCKET={self.systemd.getsockname()}',
+                f'WATCHDOG_USEC={self.watchdog_us}']
 
     def test_the_report_names_functions_and_the_signal_takes_its_course(self):
         self.define('bad', 'cbrt("v") > 1.0')
@@ -297,6 +299,15 @@ class Release(Faults):
         self.systemd.settimeout(LIMIT)
         while self.systemd.recv(100) != b'WATCHDOG=1':
             pass
+        self.first.stop()
+        self.watchdog_us = 20000
+        self.first.start(wait=False)
+        signs, until = 0, time.monotonic() + LIMIT
+        while signs < 2 * LIMIT:  # more than a fixed interval of a second would give
+            signs += self.systemd.recv(100) == b'WATCHDOG=1'
+            self.assertLess(time.monotonic(), until)
+        self.systemd.close()  # A socket that nobody reads would block the server.
+        self.until('it has started', self.first.answers)
 
 
 class Watchdog(Faults):
