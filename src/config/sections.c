@@ -333,6 +333,7 @@ static void alert_init(void *config)
                                                                     .delay_per_member_ns = 10 * KAP_S,
                                                                     .full_sync_interval_ns = 5 * KAP_MINUTE,
                                                                     .forget_after_ns = 7 * 24 * KAP_HOUR,
+                                                                    .resolve_timeout_ns = 5 * KAP_MINUTE,
                                                                     .answer_links = true,
                                                                     .history_size = 64 << 20,
                                                                     .history_age_ns = 30 * 24 * KAP_HOUR };
@@ -355,6 +356,8 @@ static const struct kap_prop alert_props[] = {
     KEY(DURATION, struct kap_config_alert, forget_after_ns, "forget-after",
         "Event IDs that have been OK without events for this long are deleted, such as those of removed hosts. 0: "
         "never."),
+    KEY(DURATION, struct kap_config_alert, resolve_timeout_ns, "resolve-timeout",
+        "An alert that is posted to /api/v2/alerts without endsAt ends after this time, unless it is posted again."),
     SET(INT, struct kap_config_alert, single_messages, "single-messages", "3",
         "Messages about single alerts that mail and chats get within 10 s, up to 32. More alerts are one message. 0: "
         "no "
@@ -369,12 +372,20 @@ static const struct kap_prop alert_props[] = {
         "Older entries of the history are deleted. 0: never."),
     END,
 };
+static enum kap_status check_alert(const void *config, struct kap_error *err)
+{
+    const int64_t timeout_ns = ((const struct kap_config_alert *)config)->resolve_timeout_ns;
+    if (timeout_ns < KAP_S || timeout_ns > 87600 * KAP_HOUR)
+        return kap_fail(err, KAP_EINVAL, "resolve-timeout must be between 1s and 87600h");
+    return KAP_OK;
+}
 static const struct kap_section alert_section = { .name = "alert",
                                                   .doc = "Alert events and topics.",
                                                   .page = "concepts/alerts.md",
                                                   .size = sizeof(struct kap_config_alert),
                                                   .init = alert_init,
-                                                  .props = alert_props };
+                                                  .props = alert_props,
+                                                  .check = check_alert };
 
 /* --- storage and tasks --- */
 

@@ -9,6 +9,7 @@
 #include "base/data/point.h"
 #include "api/compat/routes.h"
 #include "cluster/alerts/alerts_api.h"
+#include "config/config.h"
 
 #include <jansson.h>
 
@@ -133,7 +134,8 @@ static enum kap_status read_time(const json_t *alert, const char *key, int64_t *
 }
 
 /* Fills in missing times. */
-static enum kap_status read_times(json_t *alert, int64_t now_ns, struct posted *ret, struct kap_error *err)
+static enum kap_status read_times(json_t *alert, int64_t now_ns, int64_t timeout_ns, struct posted *ret,
+                                  struct kap_error *err)
 {
     int64_t starts_ns = 0;
     KAP_TRY(read_time(alert, "startsAt", &starts_ns, err));
@@ -145,7 +147,7 @@ static enum kap_status read_times(json_t *alert, int64_t now_ns, struct posted *
     if (starts_ns == 0)
         starts_ns = ret->ends_ns ? KAP_MIN(ret->ends_ns, now_ns) : now_ns;
     if (ret->ends_ns == 0)
-        ret->ends_ns = now_ns + ALERT_ENDS_NS;
+        ret->ends_ns = KAP_MIN(now_ns, INT64_MAX - timeout_ns) + timeout_ns;
     kap_json_set_time(alert, "endsAt", ret->ends_ns);
     ret->event->time_ns = now_ns;
     ret->event->duration_ns = KAP_MAX(now_ns - starts_ns, 0);
@@ -193,7 +195,8 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
     }
     if (nlabels == 0)
         return kap_fail(err, KAP_EINVAL, "at least one label pair required");
-    KAP_TRY(read_times(alert, now_ns, ret, err));
+    const struct kap_config_alert *settings = kap_config_section(api->config, "alert");
+    KAP_TRY(read_times(alert, now_ns, settings->resolve_timeout_ns, ret, err));
     const struct kap_str alertname = kap_json_get_str(labels, "alertname");
     ev->task = ev->name = kap_arena_str(ev->arena, alertname);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
