@@ -1,5 +1,6 @@
 /* The server's own sections of kapacitor.conf. Keys and defaults are those of the reference, except where a comment
  * says otherwise. */
+#include "base/address.h"
 #include "base/cidr.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -133,8 +134,7 @@ static enum kap_status check_console_urls(struct kap_str list, struct kap_error 
             continue;
         if (kap_url_parse_http(item, &url, err) != KAP_OK)
             return kap_wrap(err, "console-url");
-        if (memchr(url.rest.p, ' ', url.rest.n) || memchr(url.rest.p, '?', url.rest.n) ||
-            memchr(url.rest.p, '#', url.rest.n))
+        if (memchr(url.rest.p, ' ', url.rest.n) || url.path.n < url.rest.n)
             return kap_fail(err, KAP_EINVAL, "console-url: the URL must not contain a space, a query or a fragment");
     }
     return KAP_OK;
@@ -148,11 +148,7 @@ static enum kap_status check_http(const void *config, struct kap_error *err)
     KAP_TRY(check_proxies(config, err));
     KAP_TRY(check_console_urls(((const struct kap_config_http *)config)->console_url, err));
     const struct kap_str address = ((const struct kap_config_http *)config)->bind_address;
-    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
-    int64_t port = -1;
-    if (colon && !kap_str_to_i64(kap_strn(colon + 1, (size_t)(address.p + address.n - colon - 1)), &port))
-        port = -1;
-    return port >= 0 && port <= 65535
+    return kap_address_read_port(address) >= 0
                ? KAP_OK
                : kap_fail(err, KAP_EINVAL,
                           "bind-address \"%.*s\" has no port from 0 to 65535, write \"host:port\" or \":port\"",
@@ -281,8 +277,7 @@ static enum kap_status check_cluster(const void *config, struct kap_error *err)
     enum { SECRET_BYTES = 16 };
     const struct kap_config_cluster *cluster = config;
     for (size_t i = 0; i < cluster->join.n; i++)
-        if (!memchr(cluster->join.v[i].p, ':', cluster->join.v[i].n) ||
-            memmem(cluster->join.v[i].p, cluster->join.v[i].n, "://", 3))
+        if (!kap_address_split(cluster->join.v[i]).has_port || kap_url_split(cluster->join.v[i]).has_scheme)
             return kap_fail(err, KAP_EINVAL, "join: \"%.*s\" is not an RPC address, write \"host:9091\"",
                             KAP_STR_ARG(cluster->join.v[i]));
     if (cluster->shared_secret.n && cluster->shared_secret.n < SECRET_BYTES)
