@@ -8,7 +8,7 @@
 #include "oncall/oncall.h"
 #include "oncall/roster.h"
 #include "oncall/schedule.h"
-#include "oncall/source.h"
+#include "oncall/calendar_source.h"
 #include "config/definitions/files.h"
 
 struct contact {
@@ -50,7 +50,7 @@ struct kap_oncall {
     struct kap_map *people, *schedules, *overrides;
     struct kap_directory *directory; /* see oncall_directory() */
     uint64_t changes;                /* counts the definitions of schedules */
-    struct calendars *calendars;     /* calendars.c; NULL: its thread does not run */
+    struct calendars *calendars;     /* calendar_refresh.c; NULL: its thread does not run */
 };
 
 /* With the lock held. */
@@ -76,7 +76,7 @@ size_t oncall_next(const struct plan *p, struct kap_duties overrides, int64_t ti
 /* Calls fn with everybody that the schedule names, with the lock held. */
 void oncall_everybody(const struct plan *p, void (*fn)(void *ctx, struct kap_str person), void *ctx);
 
-/* calendars.c: the thread that reads them. */
+/* calendar_refresh.c: the thread that reads them. */
 /* Loads the stored copies before it returns. */
 enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *err);
 void oncall_calendars_stop(struct kap_oncall *o);
@@ -86,7 +86,7 @@ enum kap_status oncall_calendar_between(struct kap_oncall *o, struct kap_str sch
                                         struct kap_calendar **ret, struct kap_error *err);
 void oncall_calendars_wake(struct kap_oncall *o); /* a schedule was defined or deleted; with the lock held */
 
-/* folders.c */
+/* load_directory.c */
 extern const struct kap_definition_folder oncall_folders[];
 
 #endif

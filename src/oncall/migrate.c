@@ -1,7 +1,7 @@
 #include "oncall/migrate.h"
 
 #include "oncall/read.h"
-#include "oncall/source.h"
+#include "oncall/calendar_source.h"
 #include "alerts/silences/time_window.h"
 #include "base/mem.h"
 #include "base/text.h"

@@ -4,24 +4,24 @@
 
 enum { MOST = 366, WEEK = 7, THURSDAY = 4 /* 1970-01-01 */, QUOTED = 40 };
 
-static void add(struct kap_numbers *set, int64_t n)
+static void add(struct kap_recurrence_set *set, int64_t n)
 {
     set->bits[(n + MOST) / 64] |= UINT64_C(1) << (n + MOST) % 64;
     set->has_any = true;
 }
 
-static bool has(const struct kap_numbers *set, int64_t n)
+static bool has(const struct kap_recurrence_set *set, int64_t n)
 {
     return n >= -MOST && n <= MOST && set->bits[(n + MOST) / 64] >> (n + MOST) % 64 & 1;
 }
 
-static bool allows(const struct kap_numbers *set, int64_t n)
+static bool allows(const struct kap_recurrence_set *set, int64_t n)
 {
     return !set->has_any || has(set, n);
 }
 
 /* `index` counts from 0. A negative number of the set counts from the end. */
-static bool allows_place(const struct kap_numbers *set, int64_t index, int64_t total)
+static bool allows_place(const struct kap_recurrence_set *set, int64_t index, int64_t total)
 {
     return allows(set, index + 1) || has(set, index - total);
 }
@@ -57,7 +57,7 @@ static bool read_number(struct kap_str s, int64_t low, int64_t high, int64_t *re
     return kap_str_to_i64(kap_strn(s.p + plus, s.n - plus), ret) && *ret >= low && *ret <= high;
 }
 
-static bool read_numbers(struct kap_str list, int64_t low, int64_t high, struct kap_numbers *ret)
+static bool read_numbers(struct kap_str list, int64_t low, int64_t high, struct kap_recurrence_set *ret)
 {
     do {
         int64_t n;
@@ -157,7 +157,7 @@ static void complete(struct kap_recurrence *r, bool is_date)
     const struct kap_date date = kap_day_date(day);
     for (int unit = KAP_BY_SECOND; unit <= KAP_BY_HOUR; unit++) {
         if (is_date)
-            r->by[unit] = (struct kap_numbers){ 0 };
+            r->by[unit] = (struct kap_recurrence_set){ 0 };
         if ((int)r->frequency > unit && !r->by[unit].has_any)
             add(&r->by[unit], clock[unit]);
     }
@@ -216,7 +216,7 @@ static bool allows_week(const struct kap_recurrence *r, int64_t day)
 
 static bool allows_day(const struct kap_recurrence *r, int64_t day)
 {
-    const struct kap_numbers *ordinals = &r->by_day[weekday_of(day)];
+    const struct kap_recurrence_set *ordinals = &r->by_day[weekday_of(day)];
     if (r->has_days && !ordinals->has_any)
         return false;
     const struct kap_date date = kap_day_date(day);
@@ -317,7 +317,7 @@ static int64_t candidate_s(const struct walk *w, int64_t index)
 
 static void visit_candidates(struct walk *w)
 {
-    const struct kap_numbers *positions = &w->r->by[KAP_BY_POSITION];
+    const struct kap_recurrence_set *positions = &w->r->by[KAP_BY_POSITION];
     const int64_t total = w->ndays * w->nclock[KAP_BY_HOUR] * w->nclock[KAP_BY_MINUTE] * w->nclock[KAP_BY_SECOND];
     for (int64_t i = 0; i < total && w->left > 0 && --*w->steps >= 0; i++) {
         if (positions->has_any && i == MOST)

@@ -6,12 +6,12 @@
 #include "oncall/ical.h"
 
 /* A set of numbers from -366 to 366. */
-struct kap_numbers {
+struct kap_recurrence_set {
     uint64_t bits[12];
     bool has_any;
 };
 
-enum kap_by {
+enum kap_recurrence_part {
     KAP_BY_SECOND,
     KAP_BY_MINUTE,
     KAP_BY_HOUR,
@@ -30,8 +30,8 @@ struct kap_recurrence {
     bool has_until;
     struct kap_ical_time until; /* for the caller to apply, who knows the zone */
     int week_start;             /* 0 is Sunday */
-    struct kap_numbers by[KAP_BY_PARTS];
-    struct kap_numbers by_day[7]; /* of each day of the week: 2 is the second one, -1 the last, 0 each */
+    struct kap_recurrence_set by[KAP_BY_PARTS];
+    struct kap_recurrence_set by_day[7]; /* of each day of the week: 2 is the second one, -1 the last, 0 each */
     bool has_days;
 };
 

@@ -2,7 +2,7 @@
 #include "oncall/oncall.h"
 
 #include "oncall/read.h"
-#include "oncall/source.h"
+#include "oncall/calendar_source.h"
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
 #include "base/duration.h"

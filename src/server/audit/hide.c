@@ -2,7 +2,7 @@
 
 #include "alerts/handlers/handlers.h"
 #include "alerts/notify/sent.h"
-#include "oncall/source.h"
+#include "oncall/calendar_source.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "lang/pipeline/bind.h"

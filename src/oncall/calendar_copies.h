@@ -1,8 +1,8 @@
 /* The last readable copy of each schedule's calendar, in DATA_DIR/calendars/SCHEDULE.ics. The first line of a copy has a
  * hash of the calendar's address, so that it never stands for another address.
  * Ownership: buffers are the caller's. Threads: one writes, any read. */
-#ifndef KAP_ONCALL_COPIES_H
-#define KAP_ONCALL_COPIES_H
+#ifndef KAP_ONCALL_CALENDAR_COPIES_H
+#define KAP_ONCALL_CALENDAR_COPIES_H
 
 #include "base/buf.h"
 

@@ -1,7 +1,7 @@
 /* The thread that reads the calendars of schedules. Its requests run side by side, and a stop ends them. */
 #include "oncall/impl.h"
 
-#include "oncall/copies.h"
+#include "oncall/calendar_copies.h"
 #include "base/blocked.h"
 #include "base/duration.h"
 #include "base/log.h"

@@ -1,4 +1,4 @@
-#include "oncall/copies.h"
+#include "oncall/calendar_copies.h"
 
 #include "oncall/calendar.h"
 #include "base/files.h"

@@ -1,4 +1,4 @@
-#include "oncall/source.h"
+#include "oncall/calendar_source.h"
 
 #include "base/mem.h"
 #include "base/url.h"

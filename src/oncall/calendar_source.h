@@ -1,7 +1,7 @@
 /* The value of `calendar` in a schedule: a URL, or the path of a file on the server.
  * Ownership: buffers are the caller's. Threads: pure functions. */
-#ifndef KAP_ONCALL_SOURCE_H
-#define KAP_ONCALL_SOURCE_H
+#ifndef KAP_ONCALL_CALENDAR_SOURCE_H
+#define KAP_ONCALL_CALENDAR_SOURCE_H
 
 #include "base/buf.h"
 
