@@ -196,13 +196,12 @@ class Failures(unittest.TestCase):
             self.fail(f'{event} came twice without need: {deliveries}; kills: {near}\n{self.story(at)}')
         self.assertLessEqual(len(twice), max(4, EVENTS // 1000), twice)
 
-    @soak_only
     def test_a_graceful_restart_of_all_in_turn(self):
         for member in self.cluster.members:
-            for _ in range(20):
+            for _ in range(20 if SOAK else 5):
                 self.send()
             self.assertEqual(member.stop(), 0)
-            for _ in range(20):
+            for _ in range(20 if SOAK else 5):
                 self.send()
             member.start()
             self.cluster.wait_alive()

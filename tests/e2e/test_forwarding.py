@@ -369,7 +369,6 @@ class Forwarding(unittest.TestCase):
         c.process.send_signal(signal.SIGCONT)
         self.finish(40, 39)
 
-    @soak_only
     def test_what_any_member_answers_reaches_all_while_they_are_restarted(self):
         """As behind a balancer: a write that one member does not take goes to the next."""
         members = self.make()
@@ -399,7 +398,6 @@ class Forwarding(unittest.TestCase):
             flow.join()
         self.finish(at, at)
 
-    @soak_only
     def test_one_of_five_is_replaced_behind_a_balancer(self):
         """Each answered point reaches all members, and status reports no problem afterwards."""
         a, old, *_ = members = self.make(names=[f'server{c}' for c in 'ABCDE'])

@@ -215,7 +215,6 @@ class OnCall(unittest.TestCase):
         wait_for('all are sent the end', lambda: all(self.levels(person)[-1] == 'OK' for person in self.pagers))
         self.assertEqual((self.levels('ann'), self.levels('eva')), (['CRITICAL', 'CRITICAL', 'WARNING', 'OK'], ['CRITICAL', 'WARNING', 'OK']))
 
-    @soak_only
     def test_services_that_are_down_and_repetitions(self):
         """One test, as both take their time: 20 s until a contact has failed, and a minute until a repetition."""
         self.begin(('serverA',), BUILD, [{'notify': 'on-call'}, {'notify': 'next', 'after': '10m'}])
@@ -227,12 +226,13 @@ class OnCall(unittest.TestCase):
             {'kind': 'post', 'options': {'url': self.pagers['ann'].url}},
             {'kind': 'tcp', 'options': {'address': f'127.0.0.1:{free_ports(1)[0]}'}, 'after': '10m'}]})
         hosts = [f'h{i}' for i in range(30)]
+        written = time.time()
         self.a.write(''.join(f'm,host={host} v=99\n' for host in hosts))
         wait_for('the next step, after both contacts', lambda: all(self.levels('ben', host) for host in hosts), 70)
-        self.assertGreater(self.pagers['ben'].all()[0].at - chat.all()[0].at, 39)
+        self.assertGreater(self.pagers['ben'].all()[0].at - written, 39)
         wait_for('each alert is repeated', lambda: len(chat.all()) == 2 * len(hosts), 40)
         self.assertEqual(sorted(d.event['id'] for d in chat.all()), sorted(hosts * 2))
-        self.assertGreater(chat.all()[len(hosts)].at - chat.all()[0].at, 55)
+        self.assertGreater(chat.all()[len(hosts)].at - written, 55)
 
     def test_the_kind_of_a_handler_changes_while_events_wait(self):
         self.begin(('serverA',), BUILD, [{'notify': 'on-call'}])

@@ -18,9 +18,10 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, Sink, kill_together, soak_only, wait_for  # noqa: E402
+from cluster import ROOT, SOAK, Cluster, Sink, kill_together, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+RELEASE = pathlib.Path(sys.argv[-1]).resolve()
 DBRPS = [{'db': 'machine', 'rp': 'autogen'}]
 LIMIT_S = 45
 SOURCE = "stream|from().measurement('m')"
@@ -67,8 +68,10 @@ def define(member, name, script):
 
 
 class Base(unittest.TestCase):
+    build = BUILD
+
     def cluster(self, names, config=''):
-        cluster = Cluster(BUILD, names, config)
+        cluster = Cluster(self.build, names, config)
         self.addCleanup(cluster.__exit__, None, None, None)
         return cluster
 
@@ -86,6 +89,7 @@ class Base(unittest.TestCase):
 class Hanging(Base):
     """Each server has other peers that hang, and all are stopped at the same time. Each also has a task that counts, and
     an alert that is not delivered yet."""
+    build = BUILD if SOAK else RELEASE
 
     def server(self, name, config=''):
         member = self.cluster((name,)).members[0]
@@ -209,7 +213,6 @@ scrape-interval = "1s"\nscrape-timeout = "1s"
         member.write('m v=1')
         return member
 
-    @soak_only
     def test_every_stop_ends_and_nothing_is_lost(self):
         self.sink = Sink()
         self.addCleanup(self.sink.close)
