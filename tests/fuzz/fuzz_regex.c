@@ -1,4 +1,4 @@
-/* Regular expressions: "PATTERN\nTEXT". Whatever is accepted must compile in PCRE2, and end; a pattern without
+/* Regular expressions: "PATTERN\nTEXT". Whatever is accepted must give an answer; a pattern without
  * special characters is a substring search. */
 #include "base/buf.h"
 #include "lang/lambda/regex.h"
@@ -25,9 +25,9 @@ static void check(struct kap_str pattern, struct kap_str text)
     }
     bool match = false, again = false;
     const enum kap_status status = kap_regex_match(re, text, &match, &err);
-    if (status != KAP_OK && status != KAP_ELIMIT)
+    if (status != KAP_OK)
         abort();
-    if (status == KAP_OK && kap_regex_match(re, text, &again, &err) == KAP_OK && again != match)
+    if (kap_regex_match(re, text, &again, &err) == KAP_OK && again != match)
         abort();
     if (plain(pattern) && match != (memmem(text.p, text.n, pattern.p, pattern.n) != NULL))
         abort();

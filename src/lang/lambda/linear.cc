@@ -3,26 +3,63 @@
 #include <re2/re2.h>
 
 #include <cstdint>
-#include <new>
+#include <optional>
 #include <vector>
 
 struct kap_linear {
-    re2::RE2 re;
-    kap_linear(const re2::StringPiece &pattern, const re2::RE2::Options &options) : re(pattern, options)
-    {
-    }
+    std::optional<RE2> re;
+    bool has_non_boundary; /* \B, which RE2 also finds between the bytes of a character */
 };
 
 struct kap_linear *kap_linear_new(const char *pattern, size_t n)
 {
-    re2::RE2::Options options;
-    options.set_log_errors(false);
-    options.set_max_mem(INT64_C(64) << 20);
-    kap_linear *l = new (std::nothrow) kap_linear(re2::StringPiece(pattern, n), options);
-    if (l && l->re.ok())
-        return l;
-    delete l;
-    return nullptr;
+    kap_linear *l = new kap_linear();
+    RE2::Options options(RE2::Quiet);
+    /* RE2 may fill its budget with cached states, so only a large pattern gets a large one. */
+    for (const int64_t mib : { 1, 8, 128 }) {
+        options.set_max_mem(mib << 20);
+        if (l->re.emplace(re2::StringPiece(pattern, n), options).error_code() != RE2::ErrorPatternTooLarge)
+            break;
+    }
+    l->has_non_boundary = l->re->pattern().find("\\B") != std::string::npos;
+    return l;
+}
+
+const char *kap_linear_get_error(const struct kap_linear *l, const char **part)
+{
+    const std::string &arg = l->re->error_arg();
+    *part = arg == "(?<=" || arg == "(?<!" ? "(?<" : arg.c_str(); /* versions of RE2 differ here */
+    if (arg == l->re->pattern())
+        *part = nullptr;
+    switch (l->re->error_code()) {
+    case RE2::NoError: return nullptr;
+    case RE2::ErrorBadEscape: return "invalid escape sequence";
+    case RE2::ErrorBadCharClass:
+    case RE2::ErrorBadCharRange: return "invalid character class range";
+    case RE2::ErrorMissingBracket: return "missing closing ]";
+    case RE2::ErrorMissingParen: return "missing closing )";
+    case RE2::ErrorUnexpectedParen: return "unexpected )";
+    case RE2::ErrorTrailingBackslash: return "trailing backslash at end of expression";
+    case RE2::ErrorRepeatArgument: return "missing argument to repetition operator";
+    case RE2::ErrorRepeatSize: return "invalid repeat count";
+    case RE2::ErrorRepeatOp: return "invalid nested repetition operator";
+    case RE2::ErrorBadPerlOp: return "invalid or unsupported Perl syntax";
+    case RE2::ErrorBadNamedCapture: return "invalid named capture";
+    case RE2::ErrorPatternTooLarge: *part = nullptr; return "expression too large";
+    default: *part = nullptr; return "invalid escape sequence"; /* RE2 takes a final \x{ for bad UTF-8 */
+    }
+}
+
+size_t kap_linear_count_groups(const struct kap_linear *l)
+{
+    return static_cast<size_t>(l->re->NumberOfCapturingGroups());
+}
+
+const char *kap_linear_get_group_name(const struct kap_linear *l, size_t group)
+{
+    const auto &names = l->re->CapturingGroupNames();
+    const auto found = names.find(static_cast<int>(group));
+    return found == names.end() ? nullptr : found->second.c_str();
 }
 
 void kap_linear_free(struct kap_linear *l)
@@ -32,9 +69,12 @@ void kap_linear_free(struct kap_linear *l)
 
 bool kap_linear_match(const struct kap_linear *l, const char *text, size_t n, size_t from, size_t *pairs, size_t npairs)
 {
-    std::vector<re2::StringPiece> groups(npairs);
-    if (!l->re.Match(re2::StringPiece(text, n), from, n, re2::RE2::UNANCHORED, groups.data(), static_cast<int>(npairs)))
-        return false;
+    std::vector<re2::StringPiece> groups(npairs == 0 && l->has_non_boundary ? 1 : npairs);
+    do {
+        if (!l->re->Match({ text, n }, from, n, RE2::UNANCHORED, groups.data(), static_cast<int>(groups.size())))
+            return false;
+        from = groups.empty() ? n : static_cast<size_t>(groups[0].data() - text);
+    } while (from < n && (text[from++] & 0xc0) == 0x80); /* no match begins inside a character */
     for (size_t i = 0; i < npairs; i++) {
         const bool took_part = groups[i].data() != nullptr;
         pairs[2 * i] = took_part ? static_cast<size_t>(groups[i].data() - text) : SIZE_MAX;

@@ -7,7 +7,7 @@ sources += files(
     'linear.cc',
     'operators.c',
     'regex.c',
-    'regex_syntax.c',
+    'regex_scan.c',
     'rows.c',
     'specialise.c',
     'types.c',

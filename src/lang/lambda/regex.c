@@ -1,7 +1,7 @@
 #include "lang/lambda/regex.h"
 #include "base/mem.h"
 #include "lang/lambda/linear.h"
-#include "lang/lambda/regex_syntax.h"
+#include "lang/lambda/regex_scan.h"
 #include <pthread.h>
 #include <stdatomic.h>
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -15,9 +15,10 @@
 
 struct kap_regex {
     _Atomic uint32_t refs;
-    pcre2_code *code;
-    _Atomic(struct kap_linear *) linear; /* made when backtracking took too long; used instead from then on */
-    struct kap_regex_names names;
+    pcre2_code *code;                    /* NULL: the pattern is for RE2 only */
+    _Atomic(struct kap_linear *) linear; /* used if present: without code, or since backtracking took too long */
+    size_t ngroups;
+    char **names; /* by the number of the group; NULL for a group without a name */
     size_t n;
     char pattern[];
 };
@@ -74,24 +75,78 @@ static struct matcher *matcher(uint32_t pairs)
     return m;
 }
 
-/* Classes and \b are ASCII, as Go's are (no PCRE2_UCP). */
-static pcre2_code *compile(struct kap_str translated, uint32_t options)
+/* Bytes before the first one that is not UTF-8, s.n: all are. */
+static size_t valid_bytes(struct kap_str s)
 {
+    for (size_t i = 0, width; i < s.n; i += width) {
+        uint64_t eight;
+        width = 8;
+        if (s.n - i >= sizeof eight) {
+            memcpy(&eight, s.p + i, sizeof eight);
+            if (!(eight & UINT64_C(0x8080808080808080)))
+                continue;
+        }
+        uint32_t rune;
+        width = (unsigned char)s.p[i] < 0x80 ? 1 : kap_utf8_decode(s.p + i, s.n - i, &rune);
+        if (width == 0)
+            return i;
+    }
+    return s.n;
+}
+
+static enum kap_status refuse_pattern(const char *fault, struct kap_str part, struct kap_error *err)
+{
+    return kap_fail(err, KAP_EINVAL, "error parsing regexp: %s: `%.*s`", fault, KAP_STR_ARG(part));
+}
+
+/* Sets re->linear, unless another thread is faster. */
+static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
+{
+    const struct kap_str pattern = kap_regex_pattern(re);
+    KAP_AUTO_BUF struct kap_buf spelled = { 0 };
+    if (valid_bytes(pattern) < pattern.n)
+        return refuse_pattern("invalid UTF-8", pattern, err);
+    if (!kap_regex_spell_for_re2(pattern, &spelled))
+        return refuse_pattern("invalid escape sequence", KAP_STR("\\C"), err);
+    struct kap_linear *none = NULL, *fresh = kap_linear_new(kap_buf_str(&spelled).p, spelled.n);
+    const char *part, *fault = kap_linear_get_error(fresh, &part);
+    const bool quotable = part && strstr(re->pattern, part); /* not if its spelling was changed */
+    const enum kap_status status = fault ? refuse_pattern(fault, quotable ? kap_str(part) : pattern, err) : KAP_OK;
+    if (fault || !atomic_compare_exchange_strong(&re->linear, &none, fresh))
+        kap_linear_free(fresh);
+    return status;
+}
+
+/* NULL: the pattern is left to RE2. The options give ^ and $ their meaning in Go; \b is ASCII without PCRE2_UCP. */
+static pcre2_code *compile_pcre2(struct kap_str pattern)
+{
+    KAP_AUTO_BUF struct kap_buf spelled = { 0 };
     int code;
     PCRE2_SIZE offset;
-    return pcre2_compile((PCRE2_SPTR)translated.p, translated.n, PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | options, &code,
-                         &offset, NULL);
+    if (!kap_regex_spell_for_pcre2(pattern, &spelled))
+        return NULL;
+    uint32_t options = PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_ALT_CIRCUMFLEX;
+    /* An optimisation of PCRE2 10.42 misses matches if a repeat follows a group of alternatives: (ab|a)c*b in "ab". */
+    const char *bar = strchr(spelled.p, '|'), *group_end = bar ? strchr(bar, ')') : NULL;
+    if (group_end && strpbrk(group_end, "*+{"))
+        options |= PCRE2_NO_START_OPTIMIZE;
+    return pcre2_compile((PCRE2_SPTR)spelled.p, spelled.n, options, &code, &offset, NULL);
 }
 
 static enum kap_status build(struct kap_str pattern, struct kap_regex *re, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf translated = { 0 };
-    KAP_TRY(kap_regex_translate(pattern, &translated, &re->names, err));
-    /* Bytes that are not UTF-8 match nothing. */
-    re->code = compile(kap_buf_str(&translated), PCRE2_MATCH_INVALID_UTF);
-    if (!re->code)
-        return kap_fail(err, KAP_EINVAL, "error parsing regexp: expression too large: `%.*s`", KAP_STR_ARG(pattern));
-    pcre2_jit_compile(re->code, PCRE2_JIT_COMPLETE); /* falls back to the interpreter where there is no JIT */
+    KAP_TRY(compile_re2(re, err));
+    re->ngroups = kap_linear_count_groups(re->linear);
+    re->names = KAP_ARRAY(char *, re->ngroups + 1);
+    for (size_t i = 1; i <= re->ngroups; i++) {
+        const char *name = kap_linear_get_group_name(re->linear, i);
+        re->names[i] = name ? kap_strdup(name) : NULL;
+    }
+    re->code = compile_pcre2(pattern);
+    if (re->code) {
+        pcre2_jit_compile(re->code, PCRE2_JIT_COMPLETE);     /* falls back to the interpreter where there is no JIT */
+        kap_linear_free(atomic_exchange(&re->linear, NULL)); /* saves memory: few patterns need RE2 again */
+    }
     return KAP_OK;
 }
 
@@ -139,7 +194,9 @@ void kap_regex_unref(const struct kap_regex *re)
         return;
     pcre2_code_free(m->code);
     kap_linear_free(m->linear);
-    kap_free(m->names.names);
+    for (size_t i = 1; i <= m->ngroups; i++)
+        kap_free(m->names[i]);
+    kap_free(m->names);
     kap_free(m);
 }
 
@@ -148,61 +205,20 @@ struct kap_str kap_regex_pattern(const struct kap_regex *re)
     return kap_strn(re->pattern, re->n);
 }
 
-static enum kap_status limit_error(const struct kap_regex *re, struct kap_error *err)
-{
-    return kap_fail(err, KAP_ELIMIT, "regular expression `%.*s` takes too many steps to match", (int)re->n,
-                    re->pattern);
-}
-
-/* NULL: RE2 does not take the expression. */
-static const struct kap_linear *make_linear(struct kap_regex *re)
-{
-    struct kap_linear *present = re->linear;
-    if (present)
-        return present;
-    struct kap_linear *fresh = kap_linear_new(re->pattern, re->n);
-    if (atomic_compare_exchange_strong(&re->linear, &present, fresh))
-        return fresh;
-    kap_linear_free(fresh);
-    return present;
-}
-
-/* The first match from `from` on; *pairs: where it and its groups are, `npairs` of them at least. */
+/* The first match in valid UTF-8 from `from` on; *pairs: where it and its groups are, `npairs` of them at least. */
 static enum kap_status find(const struct kap_regex *re, struct matcher *m, struct kap_str s, size_t from, size_t npairs,
                             bool *ret, size_t **pairs, struct kap_error *err)
 {
-    const struct kap_linear *linear = re->linear;
     *pairs = pcre2_get_ovector_pointer(m->data);
-    if (!linear) {
-        const int rc = pcre2_match(re->code, (PCRE2_SPTR)s.p, s.n, from, 0, m->data, m->context);
+    if (!re->linear) {
+        const int rc = pcre2_match(re->code, (PCRE2_SPTR)s.p, s.n, from, PCRE2_NO_UTF_CHECK, m->data, m->context);
         *ret = rc >= 0;
         if (rc >= 0 || rc == PCRE2_ERROR_NOMATCH)
             return KAP_OK;
-        linear = make_linear(mutable(re));
+        KAP_TRY(compile_re2(mutable(re), err));
     }
-    if (!linear)
-        return limit_error(re, err);
-    *ret = kap_linear_match(linear, s.p, s.n, from, *pairs, npairs);
+    *ret = kap_linear_match(re->linear, s.p, s.n, from, *pairs, npairs);
     return KAP_OK;
-}
-
-/* Bytes before the first one that is not UTF-8, s.n: all are. */
-static size_t valid_bytes(struct kap_str s)
-{
-    for (size_t i = 0, width; i < s.n; i += width) {
-        uint64_t eight;
-        width = 8;
-        if (s.n - i >= sizeof eight) {
-            memcpy(&eight, s.p + i, sizeof eight);
-            if (!(eight & UINT64_C(0x8080808080808080)))
-                continue;
-        }
-        uint32_t rune;
-        width = (unsigned char)s.p[i] < 0x80 ? 1 : kap_utf8_decode(s.p + i, s.n - i, &rune);
-        if (width == 0)
-            return i;
-    }
-    return s.n;
 }
 
 /* Go takes a byte that is not UTF-8 for the character U+FFFD: such a text is copied with these in it. `at` gets the place
@@ -270,8 +286,8 @@ static size_t group_index(const struct kap_regex *re, struct kap_str name, const
     }
     if (number && (name.p[0] != '0' || name.n == 1))
         return index;
-    for (size_t i = 1; i <= re->names.ngroups && i < npairs; i++)
-        if (kap_str_eq(re->names.names[i - 1], name) && pairs[2 * i] != PCRE2_UNSET)
+    for (size_t i = 1; i <= re->ngroups && i < npairs; i++)
+        if (kap_str_is(name, re->names[i]) && pairs[2 * i] != PCRE2_UNSET)
             return i;
     return SIZE_MAX;
 }
@@ -307,14 +323,14 @@ static void expand(const struct kap_regex *re, struct kap_str s, struct kap_str 
 enum kap_status kap_regex_replace(const struct kap_regex *re, struct kap_str text, struct kap_str with,
                                   struct kap_buf *out, struct kap_error *err)
 {
-    struct matcher *m = matcher((uint32_t)re->names.ngroups + 1);
+    struct matcher *m = matcher((uint32_t)re->ngroups + 1);
     KAP_AUTO_BUF struct kap_buf copy = { 0 };
     KAP_AUTO_FREE size_t *at = NULL;
     if (!text.p)
         text = KAP_STR("");
     const struct kap_str s = repaired(text, &copy, &at);
     size_t copied = 0; /* of the text */
-    const size_t npairs = re->names.ngroups + 1;
+    const size_t npairs = re->ngroups + 1;
     for (size_t pos = 0; pos <= s.n;) {
         bool found;
         size_t *pairs;

@@ -1,7 +1,6 @@
-/* Regular expressions with Go's (RE2) syntax on PCRE2 with JIT and match limits.
- * What Go accepts and PCRE2 spells differently is translated; what Go refuses (look-around, back-references, possessive
- * quantifiers, repeat counts over 1000..) is refused here with Go's message. No pattern can hang: what takes PCRE2 too
- * many steps is matched by RE2, in linear time and with the same result.
+/* Regular expressions with Go's syntax and error texts. RE2 parses every pattern. PCRE2 with JIT matches those that both
+ * libraries read alike (regex_scan.h), and RE2 the others. No pattern can hang: what takes PCRE2 too many steps is
+ * matched by RE2 too, in linear time.
  * RE2 alone would be simpler, but with it a task that calls regexReplace takes up to three times the processor time.
  * Ownership: shared, counted. Threads: all (match data is per thread). */
 #ifndef KAP_LANG_LAMBDA_REGEX_H
@@ -16,7 +15,7 @@ enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, st
 struct kap_regex *kap_regex_ref(const struct kap_regex *re);
 void kap_regex_unref(const struct kap_regex *re);             /* NULL is fine */
 struct kap_str kap_regex_pattern(const struct kap_regex *re); /* as the user wrote it */
-/* Unanchored search, like Go's MatchString. KAP_ELIMIT: it takes too many steps, and is too large for RE2. */
+/* Unanchored search, like Go's MatchString. */
 enum kap_status kap_regex_match(const struct kap_regex *re, struct kap_str s, bool *ret, struct kap_error *err);
 /* Go's ReplaceAllString: $1, ${1}, $name, $$ expand. */
 enum kap_status kap_regex_replace(const struct kap_regex *re, struct kap_str s, struct kap_str with,

@@ -2,6 +2,8 @@
 
 #include "base/mem.h"
 #include "lang/lambda/regex.h"
+#include "lang/lambda/regex_scan.h"
+#include "seeded.h"
 #include <time.h>
 
 static struct kap_regex *compile(const char *pattern)
@@ -57,6 +59,14 @@ TEST(test_match)
         { "(|a)*b", "aab", true },
         { "(?U)a+", "aa", true },
         { "\\z", "", true },
+        { "\\B\\Q\\E", "aéb", false },
+        { "\\v", "\n", false },
+        { "\\Q\\C(?<\\E\\\\C", "\\C(?<\\C", true },
+        { "[][:digit:](?<]", "P", false },
+        { "\\p{greek}[\\p{LU}]\\pl", "αAb", true },
+        { "^\\pL{1,100}$", "zażółć", true }, /* more than the first budget of memory */
+        { "(ab|a)c*b", "ab", true },
+        { "(?i)\\W", "ks", false },
         { "a|", "", true },
         { "()", "", true },
         { "\\/", "/", true },
@@ -111,6 +121,8 @@ TEST(test_errors)
         { "\\Z", "invalid escape sequence: `\\Z`" },
         { "\\p{Nope}", "invalid character class range: `\\p{Nope}`" },
         { "\\x{110000}", "invalid escape sequence: `\\x{110000`" },
+        { "a\\C", "invalid escape sequence: `\\C`" },
+        { "(?<n>a", "missing closing ): `(?<n>a`" },
         { "(?P<n", "invalid named capture: `(?P<n`" },
         { "(?P<a b>x)", "invalid named capture: `(?P<a b>`" },
         { "a\\", "trailing backslash at end of expression: ``" },
@@ -139,6 +151,7 @@ TEST(test_replace)
         { "a", "a", "$", "$" },
         { "a", "a", "${", "${" },
         { "", "\xc5\xbc", ".", ".\xc5\xbc." },
+        { "(?<n>x)|(?<n>\\pL)", "xy", "<$n>", "<x><y>" },
         { "^", "ab", "x", "xab" },
         { "[^a-z](.)",
           "a\xfc\xfd"
@@ -226,6 +239,98 @@ TEST(test_replace_without_backtracking)
     OK(kap_regex_replace(re, kap_buf_str(&text), KAP_STR("<$n|$3>"), &out, &err), &err);
     STR_EQ(kap_strn(out.p + 5000, out.n - 5000), once.p);
     kap_regex_unref(re);
+}
+
+static bool is_for_pcre2(const char *pattern)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    return kap_regex_spell_for_pcre2(kap_str(pattern), &out);
+}
+
+TEST(test_usual_patterns_are_for_pcre2_and_doubtful_ones_are_not)
+{
+    static const char *const usual[] = {
+        "^web\\d+$",           "(?i)(\\w+)\\s*=(\\S*)",     "^(?s:eu|us-.*)$",
+        "[^\\s,][\\w.-]{2,5}", "(?<n>\\d{1,3}\\.){3}(.*)?", "\\b[[:alpha:]]+?[\\s\\S]"
+    };
+    static const char *const doubtful[] = { "\\v", "a{,2}", "a{01}", "\\12", "(a*)+", "(a|\\b){2}", "\\pL", "a\\Q\\E" };
+    for (size_t i = 0; i < KAP_COUNT(usual); i++)
+        assert_true(is_for_pcre2(usual[i]));
+    for (size_t i = 0; i < KAP_COUNT(doubtful); i++)
+        assert_false(is_for_pcre2(doubtful[i]));
+}
+
+static void add_random_pattern(struct kap_random *r, int depth, struct kap_buf *out)
+{
+    for (uint64_t n = 1 + kap_random_below(r, 3); n > 0; n--) {
+        const uint64_t kind = kap_random_below(r, 8);
+        if (kind < 2 && depth > 0) {
+            kap_buf_adds(out, ONE_OF(r, "(", "(", "(?:", "(?i:", "(?<n>", "(?P<n>", "(?sm:", "(?-i:", "(|"));
+            add_random_pattern(r, depth - 1, out);
+            kap_buf_addc(out, ')');
+        } else if (kind == 2) {
+            kap_buf_adds(out, ONE_OF(r, "[", "[^"));
+            for (uint64_t items = 1 + kap_random_below(r, 3); items > 0; items--)
+                kap_buf_adds(out, ONE_OF(r, "a", "b-k", "-", "]", "[", ":", ".", "é", "\\s", "\\S", "\\w", "\\W", "\\d",
+                                         "[:upper:]", "[:space:]"));
+            kap_buf_addc(out, ']');
+        } else if (kind == 3) {
+            kap_buf_adds(out, ONE_OF(r, "^", "$", "\\b", "\\B", "\\A", "\\z", "(?i)", "(?m)", "(?U)", "\\v", "\\12",
+                                     "a{,2}", "a{01}"));
+        } else {
+            kap_buf_adds(out, ONE_OF(r, "a", "a", "b", "k", "é", ".", "\\d", "\\D", "\\s", "\\S", "\\w", "\\W", "\\n",
+                                     "\\-", "\\x41"));
+        }
+        if (kap_random_below(r, 3) == 0)
+            kap_buf_adds(out, ONE_OF(r, "*", "+", "?", "*?", "+?", "??", "{2}", "{0,2}", "{1,}", "{1,2}?"));
+        if (kap_random_below(r, 6) == 0)
+            kap_buf_addc(out, '|');
+    }
+}
+
+static void add_random_text(struct kap_random *r, struct kap_buf *out)
+{
+    for (uint64_t n = kap_random_below(r, 8); n > 0; n--)
+        kap_buf_adds(
+            out, ONE_OF(r, "a", "a", "b", "A", "k", "1", " ", "-", "]", "\n", "\r", "\v", "é", "É", "\u212a", "\xff"));
+}
+
+static char *describe_matches(const struct kap_regex *re, struct kap_str text)
+{
+    struct kap_error err;
+    struct kap_buf out = { 0 };
+    bool match;
+    OK(kap_regex_match(re, text, &match, &err), &err);
+    kap_buf_addf(&out, "%d:", match);
+    OK(kap_regex_replace(re, text, KAP_STR("<$0|$1|$2|$n>"), &out, &err), &err);
+    return kap_buf_take(&out);
+}
+
+static void compare_libraries(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf pattern = { 0 };
+    struct kap_regex *fast;
+    do {
+        kap_buf_reset(&pattern);
+        add_random_pattern(r, 2, &pattern);
+    } while (kap_regex_new(kap_buf_str(&pattern), &fast, NULL) != KAP_OK);
+    kap_buf_adds(&pattern, "\\Q\\E"); /* means nothing, and is for RE2 only */
+    struct kap_regex *linear = compile(pattern.p);
+    for (int i = 0; i < 10; i++) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        add_random_text(r, &text);
+        KAP_AUTO_FREE char *got = describe_matches(fast, kap_buf_str(&text));
+        KAP_AUTO_FREE char *want = describe_matches(linear, kap_buf_str(&text));
+        if (strcmp(got, want) != 0)
+            fail_msg("/%s/: PCRE2 gives \"%s\", RE2 \"%s\"", pattern.p, got, want);
+    }
+    kap_regex_unref(fast);
+    kap_regex_unref(linear);
+}
+
+TEST(test_both_libraries_find_the_same_matches)
+{
+    for_seeds(2000, compare_libraries);
 }
 
 TEST(test_shared)

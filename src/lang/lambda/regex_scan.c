@@ -1,0 +1,177 @@
+/* The tokens of a regular expression, and the subset of patterns that PCRE2 may match in place of RE2. */
+#include "lang/lambda/regex_scan.h"
+#include "base/mem.h"
+#include <ctype.h>
+
+#define MAX_DEPTH 50
+
+struct scan {
+    const char *p, *end;
+    bool in_class;
+    bool folds_case; /* the flag i has occurred */
+    struct kap_buf *out;
+};
+
+static bool is_one_of(char c, const char *set)
+{
+    return c && strchr(set, c);
+}
+
+/* The bytes up to the end of `closer`, or of the pattern. */
+static size_t measure_through(const struct scan *s, const char *closer)
+{
+    const char *at = memmem(s->p, (size_t)(s->end - s->p), closer, strlen(closer));
+    return (size_t)((at ? at + strlen(closer) : s->end) - s->p);
+}
+
+static size_t measure_escape(const struct scan *s)
+{
+    if (is_one_of(s->p[1], "pPx"))
+        return s->p[2] == '{' ? measure_through(s, "}") : s->p[1] == 'x' ? 4 : 3;
+    return s->p[1] == 'Q' ? measure_through(s, "\\E") : 2;
+}
+
+/* Takes an escape, the opening of a class, a [:name:] in a class, or a character. */
+static struct kap_str take_token(struct scan *s)
+{
+    const char *p = s->p;
+    size_t n = 1;
+    if (*p == '\\') {
+        n = KAP_MIN(measure_escape(s), (size_t)(s->end - p));
+    } else if (*p == '[' && !s->in_class) {
+        n += p[n] == '^';
+        n += p[n] == ']';
+        s->in_class = true;
+    } else if (*p == '[' && p[1] == ':') {
+        const size_t name = strspn(p + 2, "^abcdefghijklmnopqrstuvwxyz");
+        n = strncmp(p + 2 + name, ":]", 2) == 0 ? name + 4 : 1;
+    } else if (*p == ']') {
+        s->in_class = false;
+    }
+    while ((p[n] & 0xc0) == 0x80)
+        n++;
+    s->p += n;
+    return kap_strn(p, n);
+}
+
+bool kap_regex_spell_for_re2(struct kap_str pattern, struct kap_buf *out)
+{
+    for (struct scan s = { .p = pattern.p, .end = pattern.p + pattern.n }; s.p < s.end;) {
+        const struct kap_str t = take_token(&s);
+        if (kap_str_is(t, "\\C"))
+            return false;
+        kap_buf_add(out, t);
+        if (!s.in_class && strncmp(t.p, "(?<", 3) == 0 && !is_one_of(t.p[3], "=!")) {
+            kap_buf_adds(out, "?P");
+            s.p++;
+        } else if (t.p[0] == '\\' && is_one_of(t.p[1], "pP") && !memmem(t.p, t.n, "SignWriting", 11)) {
+            unsigned char *copy = (unsigned char *)out->p + out->n - t.n;
+            for (size_t i = 2; i < t.n; i++)
+                copy[i] = (unsigned char)(i > 2 && isalpha(copy[i - 1]) ? tolower(copy[i]) : toupper(copy[i]));
+        }
+    }
+    return true;
+}
+
+/* PCRE2's \s includes \v, and its \w ignores (?i), so both are spelled out. Each list ends with a range, after which a
+ * hyphen is literal. */
+static bool copy_escape(struct scan *s, struct kap_str t)
+{
+    const char c = t.p[1];
+    const char *list = is_one_of(c, "sS") ? " \\t-\\n\\f-\\r" : is_one_of(c, "wW") ? "_0-9A-Za-z" : "0-9";
+    if (is_one_of(c, "dsw"))
+        kap_buf_addf(s->out, s->in_class ? "%s" : "[%s]", list);
+    else if (is_one_of(c, "DSW") && !s->in_class)
+        kap_buf_addf(s->out, "[^%s]", list);
+    else if (c == 'S')
+        kap_buf_adds(s->out, "\\x00-\\x08\\x0b\\x0e-\\x1f!-\\x{10ffff}");
+    else if (is_one_of(c, "AzbBfnrtx") || !isalnum((unsigned char)c))
+        kap_buf_add(s->out, t);
+    else
+        return false;
+    return true;
+}
+
+static bool copy_token(struct scan *s)
+{
+    const bool in_class = s->in_class;
+    const struct kap_str t = take_token(s);
+    if (t.p[0] == '\\')
+        return copy_escape(s, t);
+    kap_buf_add(s->out, t);
+    if (in_class && t.p[0] == '[' && t.p[1] == ':')
+        return t.n > 1 && t.p[-1] != '-' && t.p[2] != '^' && !s->folds_case;
+    return in_class || !is_one_of(t.p[0], "*+?{");
+}
+
+/* The bytes of a repetition operator at p. 0: none, or a doubtful one such as {,2}, {01} or {0}. */
+static size_t measure_repeat(const char *p)
+{
+    size_t n = 1;
+    if (*p == '{') {
+        const size_t min = strspn(p + 1, "0123456789");
+        n += min + (p[1 + min] == ',');
+        const size_t max = p[n] == '0' ? 0 : strspn(p + n, "0123456789");
+        n += max;
+        if (min == 0 || min > 4 || max > 4 || (p[1] == '0' && p[2] != ',') || p[n++] != '}')
+            return 0;
+    }
+    return is_one_of(*p, "*+?{") ? n + (p[n] == '?') : 0;
+}
+
+static bool copy_alternatives(struct scan *s, int depth, bool *can_be_empty);
+
+/* Copies a group without its name; (?flags) counts as an empty group. */
+static bool copy_group(struct scan *s, int depth, bool *can_be_empty)
+{
+    kap_buf_addc(s->out, *s->p++);
+    if (s->p[0] == '?' && is_one_of(s->p[1], "P<")) {
+        s->p += measure_through(s, ">");
+    } else if (s->p[0] == '?') {
+        size_t n = 1 + strspn(s->p + 1, "imsU-");
+        n += s->p[n] == ':';
+        s->folds_case |= memchr(s->p, 'i', n) != NULL;
+        kap_buf_addn(s->out, s->p, n);
+        s->p += n;
+    }
+    return depth < MAX_DEPTH && copy_alternatives(s, depth + 1, can_be_empty) && copy_token(s);
+}
+
+/* Copies a group, a class, a character or an assertion, with its repetition operator. */
+static bool copy_term(struct scan *s, int depth, bool *can_be_empty)
+{
+    *can_be_empty = s->p[0] == '\\' ? is_one_of(s->p[1], "AzbB") : is_one_of(s->p[0], "^$");
+    bool alike = s->p[0] == '(' ? copy_group(s, depth, can_be_empty) : copy_token(s);
+    while (alike && s->in_class)
+        alike = s->p < s->end && copy_token(s);
+    const size_t n = measure_repeat(s->p);
+    if (!alike || n == 0)
+        return alike;
+    if (*can_be_empty && s->p[0] != '?')
+        return false; /* The libraries leave a loop differently after an empty round. */
+    *can_be_empty = s->p[0] == '{' ? s->p[1] == '0' : s->p[0] != '+';
+    kap_buf_addn(s->out, s->p, n);
+    s->p += n;
+    return true;
+}
+
+static bool copy_alternatives(struct scan *s, int depth, bool *can_be_empty)
+{
+    *can_be_empty = false;
+    do {
+        bool all_empty = true;
+        for (bool empty; s->p < s->end && !is_one_of(*s->p, "|)"); all_empty &= empty)
+            if (!copy_term(s, depth, &empty))
+                return false;
+        *can_be_empty |= all_empty;
+    } while (*s->p == '|' && copy_token(s));
+    return depth == 0 || s->p < s->end;
+}
+
+bool kap_regex_spell_for_pcre2(struct kap_str pattern, struct kap_buf *out)
+{
+    struct scan s = { .p = pattern.p, .end = pattern.p + pattern.n, .out = out };
+    bool can_be_empty;
+    kap_buf_adds(out, "(*LF)");
+    return strlen(pattern.p) == pattern.n && copy_alternatives(&s, 0, &can_be_empty);
+}
