@@ -1,5 +1,6 @@
 /* Changes of the configuration through the API: lines of "SECTION[/ELEMENT] JSON". Any text costs one error at most; what is
  * in effect can always be shown as JSON, and what is stored gives the same configuration after a restart. */
+#include "../unit/temp.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "alerts/handlers/handlers.h"
@@ -28,8 +29,8 @@ static struct kap_config *base_config(void)
     static const char *const env[] = { NULL };
     if (base)
         return base;
-    char path[] = "/tmp/kap-fuzz-XXXXXX";
-    const int fd = mkstemp(path);
+    char path[TEMP_PATH_BYTES];
+    const int fd = mkstemp(TEMP_PATH(path, "kap-fuzz-XXXXXX"));
     if (fd < 0 || write(fd, conf, sizeof conf - 1) != sizeof conf - 1)
         abort();
     close(fd);

@@ -12,6 +12,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "temp.h"
 
 /* Defines a test and registers it for run_all_tests(). */
 #define TEST(name) TEST_WITH(name, NULL, NULL)

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static char folder[] = "/tmp/kap-files-XXXXXX";
+static char folder[TEMP_PATH_BYTES];
 
 static char *in_folder(const char *name)
 {
@@ -81,7 +81,7 @@ TEST(no_file_is_taken_for_standard_output)
 
 int main(void)
 {
-    if (!mkdtemp(folder))
+    if (!mkdtemp(TEMP_PATH(folder, "kap-files-XXXXXX")))
         return 1;
     const int failed = run_all_tests(NULL, NULL);
     (void)rmdir(folder);

@@ -64,9 +64,9 @@ TEST(a_second_after_the_other)
 
 TEST(a_missing_folder_is_made)
 {
-    char top[] = "/tmp/kap-log-XXXXXX";
+    char top[TEMP_PATH_BYTES];
     struct kap_error err;
-    assert_non_null(mkdtemp(top));
+    assert_non_null(mkdtemp(TEMP_PATH(top, "kap-log-XXXXXX")));
     KAP_AUTO_FREE char *below = kap_asprintf("%s/var", top), *folder = kap_asprintf("%s/log", below),
                        *path = kap_asprintf("%s/kapacitor.log", folder);
     OK(kap_log_open(path, &err), &err);
@@ -95,9 +95,9 @@ static void log_to(int fd, const char *path, char *ret, size_t size)
 /* `journalctl -p err` finds errors. Elsewhere lines begin with their time. */
 TEST(the_journal_gets_priorities)
 {
-    char path[] = "/tmp/kap-log-XXXXXX", text[1000];
+    char path[TEMP_PATH_BYTES], text[1000];
     struct stat st;
-    const int fd = mkstemp(path);
+    const int fd = mkstemp(TEMP_PATH(path, "kap-log-XXXXXX"));
     assert_int_equal(fstat(fd, &st), 0);
     KAP_AUTO_FREE char *journal = kap_asprintf("%llu:%llu", (unsigned long long)st.st_dev,
                                                (unsigned long long)st.st_ino);
@@ -117,9 +117,9 @@ TEST(the_journal_gets_priorities)
 
 TEST(lines_may_be_json)
 {
-    char path[] = "/tmp/kap-log-XXXXXX", text[1000];
+    char path[TEMP_PATH_BYTES], text[1000];
     struct kap_error err;
-    const int fd = mkstemp(path);
+    const int fd = mkstemp(TEMP_PATH(path, "kap-log-XXXXXX"));
     OK(kap_log_open(path, &err), &err);
     kap_log_set_json(true);
     kap_log(KAP_LOG_WARN, "test", "a \"b\"", kap_kv_s("text", "x\ny"), kap_kv_i("n", 3), kap_kv_f("f", 0.5),

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static char folder[] = "/tmp/kap-steady-XXXXXX";
+static char folder[TEMP_PATH_BYTES];
 static int64_t wall, mono;
 
 static int64_t wall_ns(void *ctx)
@@ -41,7 +41,7 @@ TEST(goes_on_evenly)
 {
     wall = 1000 * KAP_HOUR;
     mono = KAP_HOUR;
-    assert_non_null(mkdtemp(folder));
+    assert_non_null(mkdtemp(TEMP_PATH(folder, "kap-steady-XXXXXX")));
     struct kap_steady s = kap_steady_open(folder, &fake_clock);
     assert_int_equal(kap_steady_now(&s), wall); /* as earlier versions dated what is there */
     assert_true(kap_steady_keep(&s, folder));

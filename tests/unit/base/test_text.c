@@ -194,8 +194,8 @@ TEST(uuids_are_version_4)
 
 TEST(log_lines_are_logfmt)
 {
-    char path[] = "/tmp/kap-log-XXXXXX";
-    const int fd = mkstemp(path);
+    char path[TEMP_PATH_BYTES];
+    const int fd = mkstemp(TEMP_PATH(path, "kap-log-XXXXXX"));
     assert_true(fd >= 0);
     close(fd);
     struct kap_error err = { 0 };

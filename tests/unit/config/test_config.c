@@ -33,11 +33,11 @@ static const struct kap_prop chat_props[] = {
 };
 static const struct kap_handler_need chat_needs[] = { { "url", "must specify url" }, { 0 } };
 
-static char path[64];
+static char path[TEMP_PATH_BYTES];
 
 static const char *file(const char *text)
 {
-    snprintf(path, sizeof path, "/tmp/kap-config-%d.conf", (int)getpid());
+    snprintf(path, sizeof path, "%s/kap-config-%d.conf", get_temp_dir(), (int)getpid());
     FILE *f = fopen(path, "w");
     assert_non_null(f);
     fputs(text, f);
@@ -520,11 +520,14 @@ TEST(an_endpoint_of_the_file_says_where_it_sends_to)
 
 TEST(secrets_come_from_files)
 {
-    static const char secret[] = "/tmp/kap-config-secret", keys[] = "/tmp/kap-config-keys",
-                      headers[] = "/tmp/kap-config-headers";
+    char secret[TEMP_PATH_BYTES], keys[TEMP_PATH_BYTES], headers[TEMP_PATH_BYTES];
+    TEMP_PATH(secret, "kap-config-secret");
+    TEMP_PATH(keys, "kap-config-keys");
+    TEMP_PATH(headers, "kap-config-headers");
+    KAP_AUTO_FREE char *credentials = kap_asprintf("CREDENTIALS_DIRECTORY=%s", get_temp_dir());
     const char *const env[] = { "KAPACITOR_INFLUXDB_1_PASSWORD_FILE=kap-config-secret",
-                                "KAPACITOR_INFLUXDB_1_NAME=second", "KAPACITOR_INFLUXDB_1_URLS_0=http://b",
-                                "CREDENTIALS_DIRECTORY=/tmp", NULL };
+                                "KAPACITOR_INFLUXDB_1_NAME=second", "KAPACITOR_INFLUXDB_1_URLS_0=http://b", credentials,
+                                NULL };
     struct kap_config *c = NULL;
     struct kap_error err = { 0 };
     size_t n;
@@ -534,10 +537,11 @@ TEST(secrets_come_from_files)
     assert_true(f && fputs("one\n\ntwo\n", f) >= 0 && fclose(f) == 0);
     f = fopen(headers, "w");
     assert_true(f && fputs("Authorization: Bearer a:b\n", f) >= 0 && fclose(f) == 0);
-    const char *text =
-        "[http]\nshared-secret-file = '/tmp/kap-config-secret'\n"
-        "[cluster]\ngossip-keys-file = '/tmp/kap-config-keys'\n[[influxdb]]\nname = 'first'\n"
-        "[[httppost]]\nendpoint = 'e'\nheaders-file = '/tmp/kap-config-headers'\nheaders = { X-A = '1' }\n";
+    KAP_AUTO_FREE char *text = kap_asprintf(
+        "[http]\nshared-secret-file = '%s'\n"
+        "[cluster]\ngossip-keys-file = '%s'\n[[influxdb]]\nname = 'first'\n"
+        "[[httppost]]\nendpoint = 'e'\nheaders-file = '%s'\nheaders = { X-A = '1' }\n",
+        secret, keys, headers);
     if (load_with(text, env, true, &c, &err) != KAP_OK)
         fail_msg("%s", err.msg);
     const struct kap_config_http *http = kap_config_section(c, "http");
@@ -637,8 +641,8 @@ TEST(misspelt_variables_are_named)
 
 TEST(printed_secrets_of_files_are_their_files)
 {
-    char secret[] = "/tmp/kap-secret-XXXXXX";
-    const int fd = mkstemp(secret);
+    char secret[TEMP_PATH_BYTES];
+    const int fd = mkstemp(TEMP_PATH(secret, "kap-secret-XXXXXX"));
     assert_int_equal(write(fd, "s3cr3t\n", 7), 7);
     close(fd);
     KAP_AUTO_FREE char *text = kap_asprintf("[http]\nshared-secret-file = '%s'\n", secret);

@@ -17,12 +17,12 @@
 #include <time.h>
 #include <unistd.h>
 
-static char test_dir[64];
+static char test_dir[TEMP_PATH_BYTES];
 
 static inline int make_test_dir(void **state)
 {
     (void)state;
-    snprintf(test_dir, sizeof test_dir, "/tmp/kap-store-XXXXXX");
+    TEMP_PATH(test_dir, "kap-store-XXXXXX");
     return mkdtemp(test_dir) ? 0 : -1;
 }
 

@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 static bool changed; /* result of the latest read */
-static char dir[64];
+static char dir[TEMP_PATH_BYTES];
 
 static int remove_all(const char *path)
 {
@@ -29,7 +29,7 @@ static int remove_all(const char *path)
 
 static int make_dir(void **state)
 {
-    snprintf(dir, sizeof dir, "/tmp/kap-test-checkpoint-XXXXXX");
+    TEMP_PATH(dir, "kap-test-checkpoint-XXXXXX");
     return mkdtemp(dir) ? 0 : -1;
 }
 

@@ -25,7 +25,7 @@ struct server {
     struct kap_tasks *tasks;
     struct kap_topics *topics;
     struct kap_topic_handlers *handlers;
-    char root[64], dir[80], memory[80];
+    char root[TEMP_PATH_BYTES], dir[TEMP_PATH_BYTES], memory[TEMP_PATH_BYTES];
 };
 
 static void handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
@@ -58,7 +58,7 @@ static int setup(void **state)
     kap_tasks_start(s->tasks);
     s->topics = kap_topics_new(&(struct kap_topics_options){ .types = kap_handler_types, .env = handler_env });
     OK(kap_topic_handlers_new(s->definitions, s->topics, &s->handlers, &err), &err);
-    snprintf(s->root, sizeof s->root, "/tmp/kap-load-XXXXXX");
+    TEMP_PATH(s->root, "kap-load-XXXXXX");
     assert_non_null(mkdtemp(s->root));
     snprintf(s->dir, sizeof s->dir, "%s/load", s->root);
     snprintf(s->memory, sizeof s->memory, "%s/load.json", s->root);

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static char path[] = "/tmp/kap-saved-XXXXXX";
+static char path[TEMP_PATH_BYTES];
 
 static void save(const struct kap_buf *text)
 {
@@ -193,7 +193,7 @@ TEST(pasted_scripts_are_the_same_or_named)
 
 static int make_file(void **cmocka_state)
 {
-    const int fd = mkstemp(path);
+    const int fd = mkstemp(TEMP_PATH(path, "kap-saved-XXXXXX"));
     return fd < 0 ? -1 : close(fd);
 }
 

@@ -644,8 +644,8 @@ static void write_values(const char *path, const char *text)
 TEST_WITH(a_task_that_cannot_start_is_started_again, setup, teardown)
 {
     struct server *s = *cmocka_state;
-    char folder[] = "/tmp/kap-task-XXXXXX";
-    assert_non_null(mkdtemp(folder));
+    char folder[TEMP_PATH_BYTES];
+    assert_non_null(mkdtemp(TEMP_PATH(folder, "kap-task-XXXXXX")));
     KAP_AUTO_FREE char *file = kap_asprintf("%s/a.yml", folder);
     KAP_AUTO_FREE char *task = kap_asprintf(
         "{\"id\": \"s\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}], \"script\": "

@@ -33,7 +33,7 @@
 
 extern char **environ;
 
-static char dir[64];
+static char dir[TEMP_PATH_BYTES];
 
 static const char *in_dir(struct kap_arena *a, const char *name)
 {
@@ -1305,7 +1305,7 @@ int main(void)
         perror("cannot open 1,024 files");
         return 1;
     }
-    snprintf(dir, sizeof dir, "/tmp/kap-sinks-XXXXXX");
+    TEMP_PATH(dir, "kap-sinks-XXXXXX");
     if (!mkdtemp(dir))
         return 1;
     const int failed = run_all_tests(NULL, NULL);

@@ -163,8 +163,8 @@ static void write_values(const char *path, const char *text)
 
 TEST(what_could_not_start_starts_when_it_is_enabled_again)
 {
-    char folder[] = "/tmp/kap-api-XXXXXX";
-    assert_non_null(mkdtemp(folder));
+    char folder[TEMP_PATH_BYTES];
+    assert_non_null(mkdtemp(TEMP_PATH(folder, "kap-api-XXXXXX")));
     KAP_AUTO_FREE char *file = kap_asprintf("%s/a.yml", folder);
     KAP_AUTO_FREE char *task = kap_asprintf(
         "{\"id\": \"s\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}], \"script\": "

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 struct server {
-    char path[64];
+    char path[TEMP_PATH_BYTES];
     struct kap_config *config;
     struct kap_definitions *definitions;
     struct kap_overrides *overrides;
@@ -33,7 +33,7 @@ static int setup(void **state)
     struct kap_error err;
     struct server *s = KAP_NEW(struct server);
     kap_log_set_level(KAP_LOG_OFF);
-    snprintf(s->path, sizeof s->path, "/tmp/kap-overrides-XXXXXX");
+    TEMP_PATH(s->path, "kap-overrides-XXXXXX");
     const int fd = mkstemp(s->path);
     assert_int_equal(write(fd, conf, sizeof conf - 1), sizeof conf - 1);
     close(fd);

@@ -174,11 +174,11 @@ TEST(hours_with_points_are_cached_for_their_server)
         ANSWER(ROW_1("00", "3,3")),
     };
     const struct server_answer others[] = { SCHEMA, NOTHING };
-    char folder[] = "/tmp/kap-past-XXXXXX";
+    char folder[TEMP_PATH_BYTES];
     struct reading r, other;
     begin(&r, answers, KAP_COUNT(answers), 2);
     begin(&other, others, KAP_COUNT(others), 2);
-    assert_non_null(mkdtemp(folder));
+    assert_non_null(mkdtemp(TEMP_PATH(folder, "kap-past-XXXXXX")));
     r.query.folder = other.query.folder = folder;
     reads(&r, "m,h=a v=1,w=1i 1577844010\n");
     reads(&r, "m,h=a v=1,w=1i 1577844010\nm,h=a v=2,w=2i 1577847600\n");

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static char types[] = "/tmp/kapacitor-types-XXXXXX";
+static char types[TEMP_PATH_BYTES];
 
 static void add(struct kap_buf *b, int type, const void *body, size_t n)
 {
@@ -129,7 +129,7 @@ TEST(what_is_cut_short_or_not_signed_is_wrong)
 
 int main(void)
 {
-    const int fd = mkstemp(types);
+    const int fd = mkstemp(TEMP_PATH(types, "kapacitor-types-XXXXXX"));
     const char text[] = "# types\nif_three\trx:DERIVE:0:U, tx:GAUGE:0:U\nme: secret\n";
     if (fd < 0 || write(fd, text, sizeof text - 1) != sizeof text - 1)
         return 1;

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static char dir[] = "/tmp/kap-spool-XXXXXX", *folder;
+static char dir[TEMP_PATH_BYTES], *folder;
 static const struct kap_spool_names names = { { "one", 3 }, { "d\"b", 3 }, { "", 0 } };
 
 static void clear(void)
@@ -19,7 +19,7 @@ static void clear(void)
 
 static int set_up(void **state)
 {
-    assert_non_null(mkdtemp(dir));
+    assert_non_null(mkdtemp(TEMP_PATH(dir, "kap-spool-XXXXXX")));
     folder = kap_asprintf("%s/q", dir);
     return 0;
 }

@@ -369,8 +369,8 @@ static const struct kap_spool_folder *place(void)
 
 static int set_up_disk(void **state)
 {
-    static char dir[32];
-    snprintf(dir, sizeof dir, "/tmp/kap-queue-XXXXXX");
+    static char dir[TEMP_PATH_BYTES];
+    TEMP_PATH(dir, "kap-queue-XXXXXX");
     assert_non_null(mkdtemp(dir));
     folder = kap_asprintf("%s/q", dir);
     set_up(state);

@@ -36,9 +36,9 @@ struct node {
 };
 
 static uv_loop_t loop;
-static char folder[] = "/tmp/kapacitor-rpc-XXXXXX"; /* of the keys */
-static struct kap_tls *keys[3];                     /* the third is a thief's */
-static int64_t keep_alive_ns;                       /* 0: the default */
+static char folder[TEMP_PATH_BYTES]; /* of the keys */
+static struct kap_tls *keys[3];      /* the third is a thief's */
+static int64_t keep_alive_ns;        /* 0: the default */
 
 static enum kap_rpc_welcome on_hello(void *ctx, const struct kap_rpc_hello *hello)
 {
@@ -172,8 +172,8 @@ static void open_linked(struct node *a, struct node *b)
 static int make_keys(void **state)
 {
     struct kap_error err;
-    char path[64];
-    if (!mkdtemp(folder))
+    char path[TEMP_PATH_BYTES];
+    if (!mkdtemp(TEMP_PATH(folder, "kapacitor-rpc-XXXXXX")))
         return -1;
     for (size_t i = 0; i < KAP_COUNT(keys); i++) {
         snprintf(path, sizeof path, "%s/%zu.key", folder, i);
@@ -185,7 +185,7 @@ static int make_keys(void **state)
 
 static int drop_keys(void **state)
 {
-    char path[64];
+    char path[TEMP_PATH_BYTES];
     for (size_t i = 0; i < KAP_COUNT(keys); i++) {
         kap_tls_free(keys[i]);
         snprintf(path, sizeof path, "%s/%zu.key", folder, i);
@@ -823,7 +823,7 @@ TEST_WITH(test_keys_are_kept_and_guarded, set_up, tear_down)
 {
     struct kap_tls *again;
     struct kap_error err;
-    char path[64], shown[KAP_FINGERPRINT_BYTES];
+    char path[TEMP_PATH_BYTES], shown[KAP_FINGERPRINT_BYTES];
     struct stat st;
     snprintf(path, sizeof path, "%s/0.key", folder);
     assert_int_equal(stat(path, &st), 0);

@@ -498,7 +498,7 @@ TEST(union_depends_on_the_order_of_time_alone)
 
 /* --- values to load --- */
 
-static char folder[] = "/tmp/kapacitor-sideload-XXXXXX";
+static char folder[TEMP_PATH_BYTES];
 static const struct {
     const char *name, *text;
 } files[] = { { "x.yml", "limit: 7.5\n" }, { "all.json", "{\"limit\": 3, \"owner\": \"all\"}" } };
@@ -514,7 +514,7 @@ static int remove_values(void **state)
 
 static bool write_values(void)
 {
-    if (!mkdtemp(folder))
+    if (!mkdtemp(TEMP_PATH(folder, "kapacitor-sideload-XXXXXX")))
         return false;
     for (size_t i = 0; i < KAP_COUNT(files); i++) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, files[i].name);

@@ -249,8 +249,8 @@ TEST(sideload_reads_files_as_they_are_saved)
         { "a.json",
           "\xef\xbb\xbf{\"limit\": 80, \"s\":\r\n \"shared\", \"id\": 9007199254740993, \"owner\": \"Jörg\"}" },
     };
-    char dir[] = "/tmp/kap-test-sideload-XXXXXX";
-    assert_non_null(mkdtemp(dir));
+    char dir[TEMP_PATH_BYTES];
+    assert_non_null(mkdtemp(TEMP_PATH(dir, "kap-test-sideload-XXXXXX")));
     KAP_AUTO_FREE char *script = kap_asprintf(
         "stream|from()|sideload().source('file://%s').order('a.yml', 'a.json')"
         ".field('limit', 0.5).field('s', 'd').field('id', 1).tag('owner', 'n')|log()",
@@ -271,8 +271,8 @@ TEST(sideload_reads_files_as_they_are_saved)
 TEST(sideload_converts_and_reloads)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    char dir[] = "/tmp/kap-test-sideload-XXXXXX";
-    assert_non_null(mkdtemp(dir));
+    char dir[TEMP_PATH_BYTES];
+    assert_non_null(mkdtemp(TEMP_PATH(dir, "kap-test-sideload-XXXXXX")));
     write_file(dir, "a.yml", "f: 12\ns: 5\ni: 2.5\nb: yes\nnested:\n  x: 1\nt: 'on'\n");
     write_file(dir, "all.json", "{\"f\": 1, \"s\": true, \"i\": \"9\"}");
     write_file(dir, "notes.txt", "not a value");

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 static const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
-static char folder[] = "/tmp/kap-backtest-XXXXXX";
+static char folder[TEMP_PATH_BYTES];
 
 static char *path_of(const char *name)
 {
@@ -432,7 +432,7 @@ TEST(what_cannot_be_run_is_refused)
 
 static int set_up(void **state)
 {
-    return mkdtemp(folder) ? 0 : -1;
+    return mkdtemp(TEMP_PATH(folder, "kap-backtest-XXXXXX")) ? 0 : -1;
 }
 
 static int tear_down(void **state)

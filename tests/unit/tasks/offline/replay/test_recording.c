@@ -8,12 +8,12 @@
 #include <unistd.h>
 #include <zlib.h>
 
-static char path[64];
+static char path[TEMP_PATH_BYTES];
 
 static int make_path(void **state)
 {
     static int count;
-    snprintf(path, sizeof path, "/tmp/kap-recording-%d-%d", (int)getpid(), count++);
+    snprintf(path, sizeof path, "%s/kap-recording-%d-%d", get_temp_dir(), (int)getpid(), count++);
     return 0;
 }
 

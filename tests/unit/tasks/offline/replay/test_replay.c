@@ -19,7 +19,7 @@ static const struct kap_node_type *const nodes[] = { &kap_node_stream, &kap_node
 static const struct kap_registry registry = { .nodes = nodes };
 
 static struct {
-    char dir[64];
+    char dir[TEMP_PATH_BYTES];
     struct kap_definitions *definitions;
     struct kap_engine *engine;
     struct kap_tasks *tasks;
@@ -71,7 +71,7 @@ static void open_service(void)
 static int set_up(void **state)
 {
     struct kap_error err;
-    snprintf(t.dir, sizeof t.dir, "/tmp/kap-replay-XXXXXX");
+    TEMP_PATH(t.dir, "kap-replay-XXXXXX");
     assert_non_null(mkdtemp(t.dir));
     ahead_ns = 0;
     t.arena = kap_arena_new();

@@ -21,7 +21,7 @@ static const char earlier[] =
     "\x00\x00\x00\x31\x50\x4b\x05\x06\x00\x00\x00\x00\x02\x00\x02\x00\x5e\x00\x00\x00\xa2\x00\x00\x00\x00\x00";
 enum { DATA_AT = 31, ENTRY_AT = 162, METHOD_AT = ENTRY_AT + 10, SUM_AT = ENTRY_AT + 16, SIZE_AT = ENTRY_AT + 24 };
 
-static char path[96];
+static char path[TEMP_PATH_BYTES];
 
 static int set_up(void **state)
 {

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 static const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
-static char folder[] = "/tmp/kap-trial-XXXXXX";
+static char folder[TEMP_PATH_BYTES];
 
 static char *path_of(const char *name)
 {
@@ -254,7 +254,7 @@ TEST(cases_are_chosen_by_name)
 
 int main(void)
 {
-    if (!mkdtemp(folder))
+    if (!mkdtemp(TEMP_PATH(folder, "kap-trial-XXXXXX")))
         return 1;
     const int failed = run_all_tests(NULL, NULL);
     KAP_AUTO_FREE char *command = kap_asprintf("rm -r %s", folder);
