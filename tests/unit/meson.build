@@ -296,7 +296,7 @@ unit_tests = {
     ],
 }
 cmocka = dependency('cmocka')
-mosquitto = dependency('libmosquitto', required: get_option('mqtt')) # subscribes to what the handler publishes
+mosquitto = dependency('libmosquitto') # subscribes to what the handler publishes
 foreach folder, names : unit_tests
     foreach name : names
         program = executable('_'.join(['test', folder.split('/')[-1], name]), folder / 'test_' + name + '.c',

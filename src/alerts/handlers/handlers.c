@@ -17,9 +17,7 @@ const struct kap_handler_type *const kap_handler_types[] = {
 #endif
     &kap_handler_log,
     &kap_handler_mattermost,
-#ifdef KAP_WITH_MQTT
     &kap_handler_mqtt,
-#endif
     &kap_handler_ntfy,
     &kap_handler_oncall,
     &kap_handler_opsgenie,

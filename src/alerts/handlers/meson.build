@@ -3,6 +3,7 @@ sources += files(
     'alerta.c',
     'alertmanager.c',
     'bigpanda.c',
+    'channel.c',
     'chat.c',
     'discord.c',
     'exec.c',
@@ -17,6 +18,8 @@ sources += files(
     'mail.c',
     'markup.c',
     'mattermost.c',
+    'mqtt.c',
+    'mqtt_session.c',
     'net.c',
     'ntfy.c',
     'oauth.c',
@@ -43,11 +46,11 @@ sources += files(
     'telegram.c',
     'util.c',
     'victorops.c',
+    'websocket.c',
     'zenoss.c',
 )
 foreach optional : [
     ['kafka', 'rdkafka', ['kafka.c', 'kafka_oauth.c']],
-    ['mqtt', 'libcurl', ['channel.c', 'mqtt.c', 'mqtt_session.c', 'websocket.c']],
     ['snmp', 'netsnmp', ['snmptrap.c', 'snmpv3.c']],
 ]
     if dependency(optional[1], required: get_option(optional[0])).found()

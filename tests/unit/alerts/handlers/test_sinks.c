@@ -15,9 +15,7 @@
 #include <librdkafka/rdkafka.h>
 #include <librdkafka/rdkafka_mock.h>
 #endif
-#ifdef KAP_WITH_MQTT
 #include <mosquitto.h>
-#endif
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -708,7 +706,6 @@ TEST(email_logs_in_by_password)
     kap_event_unref(ev);
 }
 
-#ifdef KAP_WITH_MQTT
 static void on_mqtt(struct mosquitto *mq, void *ctx, const struct mosquitto_message *msg)
 {
     struct kap_buf *got = ctx;
@@ -810,9 +807,7 @@ TEST(mqtt)
     kap_arena_free(m.a);
     kap_event_unref(ev);
 }
-#endif
 
-#ifdef KAP_WITH_MQTT
 /* Over TLS with a login; the broker keeps the message for who comes later. */
 TEST(mqtt_with_tls_and_login)
 {
@@ -888,7 +883,6 @@ TEST(mqtt_with_tls_and_login)
     kap_arena_free(m.a);
     kap_event_unref(ev);
 }
-#endif
 
 #ifdef KAP_WITH_SNMP
 /* 0: there is no snmptrapd. */
@@ -1269,11 +1263,9 @@ TEST(stop_ends_an_attempt_to_connect)
     *(struct kap_str *)member(&m, "from") = KAP_STR("k@example.com");
     *(int64_t *)member(&m, "port") = port;
     ends_at_a_stop(&m, "the server is stopping");
-#ifdef KAP_WITH_MQTT
     make(&m, &kap_handler_mqtt, "{topic: t}");
     *(struct kap_str *)member(&m, "url") = kap_str(kap_arena_printf(m.a, "tcp://%s", address));
     ends_at_a_stop(&m, "the server is stopping");
-#endif
 #ifdef KAP_WITH_KAFKA
     struct kap_str broker = kap_str(address);
     make_unchecked(&m, &kap_handler_kafka, "{topic: t}");
