@@ -21,11 +21,22 @@ from endpoint import Endpoint
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 SOAK = bool(os.environ.get('KAP_SOAK'))
+SERVERS = ROOT / 'build/servers'  # scripts/install-packages unpacks them
+os.environ['PATH'] = f'{SERVERS}/usr/bin:{SERVERS}/usr/sbin:{os.environ["PATH"]}'
 
 
 def soak_only(test):
     """Marks a test or a class that exists only with KAP_SOAK=1. It is not skipped, because a skipped test fails the check."""
     return test if SOAK else None
+
+
+def requires(*features):
+    """Marks a test or a class that not every machine can run. tests/features.py has the names."""
+    def mark(test):
+        if test:  # None: soak_only has removed it
+            test.features = features
+        return test
+    return mark
 
 
 class Failed(Exception):

@@ -21,7 +21,6 @@ import zlib
 
 from cluster import Failed, Member, free_ports, self_signed, wait_for
 
-INFLUXD = '/usr/bin/influxd'
 WRITE_LINES = 5000  # The time limit of a request must not depend on how much a test writes. InfluxDB's manual recommends this size.
 
 
@@ -65,7 +64,7 @@ bind-address = "127.0.0.1:{self.rpc}"
 
     def start(self):
         log = open(self.folder / 'influxd.log', 'ab')
-        self.process = subprocess.Popen([INFLUXD, '-config', self.folder / 'influxdb.conf'],
+        self.process = subprocess.Popen(['influxd', '-config', self.folder / 'influxdb.conf'],
                                         stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         log.close()
         wait_for('InfluxDB answers', self.answers, 30)

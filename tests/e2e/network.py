@@ -1,4 +1,4 @@
-"""Machines on one switch: network namespaces on a bridge, whose nftables rules drop packets. Needs root.
+"""Machines on one switch: network namespaces on a bridge, whose nftables rules drop packets. Needs root or scripts/isolate.
 
 The test itself is the machine HUB. It sends the data, and receives the alerts.
 """
@@ -16,6 +16,12 @@ def sh(*args: object, check: bool = True, **more: object) -> subprocess.Complete
     if check and done.returncode:
         raise RuntimeError(f'{" ".join(done.args)}: {done.stderr.strip()}')
     return done
+
+
+def enter_host(namespace: str, etc: pathlib.Path) -> list[str]:
+    """What to put before a command so that it runs in a network namespace, where the files in `etc` replace those of /etc."""
+    script = 'for file in "$0"/*; do mount --bind "$file" "/etc/${file##*/}"; done; exec "$@"'
+    return ['ip', 'netns', 'exec', namespace, 'sh', '-ec', script, str(etc)]
 
 
 def claim_subnet() -> str:

@@ -19,7 +19,7 @@ import urllib.parse
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Member, free_ports, wait_for  # noqa: E402
+from cluster import SERVERS, Member, free_ports, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 LABELS = {'alertname': 'DiskFull', 'severity': 'page', 'id': '7', 'host': 'web1', 'kapacitor': 'a "b"\\c'}
@@ -193,7 +193,7 @@ class Alertmanager(unittest.TestCase):
     def test_amtool(self):
         def amtool(url, *args):
             done = subprocess.run(['amtool', f'--alertmanager.url={url}', '--no-version-check', *args], capture_output=True, text=True, timeout=30,
-                                  env={'HOME': str(self.folder), 'PATH': '/usr/bin:/bin'})
+                                  env={'HOME': str(self.folder), 'PATH': f'{SERVERS}/usr/bin:/usr/bin:/bin'})
             return done.returncode, re.sub(r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d', '', done.stdout + done.stderr)
 
         def same(*args):

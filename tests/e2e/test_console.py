@@ -23,7 +23,7 @@ import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
-from cluster import ROOT, Cluster, Feeder, Sink, soak_only, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Feeder, Sink, requires, soak_only, wait_for  # noqa: E402
 from netns import Net  # noqa: E402
 
 BUILD = pathlib.Path((sys.argv[2:] or sys.argv[1:])[0]).resolve()  # the faster one: nothing here is about memory
@@ -800,7 +800,7 @@ class Login(unittest.TestCase):
         self.assertEqual((first(eve)['event'], first(eve).get('body')), ('a', None))
 
 
-@unittest.skipUnless(os.geteuid() == 0 and shutil.which('nft'), 'network namespaces need root and nft')
+@requires('namespaces', 'virtual networks')
 class Cut(unittest.TestCase):
     """Members that do not reach each other, and a browser that reaches both."""
 

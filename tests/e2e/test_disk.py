@@ -5,7 +5,6 @@ usage: test_disk.py DEBUG_BUILD      (as root, for a file system in memory)
 """
 import itertools
 import json
-import os
 import pathlib
 import subprocess
 import sys
@@ -13,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, kill_together, wait_delivered, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
+from cluster import Cluster, Sink, kill_together, requires, wait_delivered, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 FULL, WELL = 'nothing can be written to data_dir', 'data_dir can be written again'
@@ -42,6 +41,7 @@ class Disk:
         (self.folder / 'ballast').unlink()
 
 
+@requires('namespaces')
 class FullDisk(unittest.TestCase):
     def begin(self, names=('serverA',)):
         self.cluster = Cluster(BUILD, names)
@@ -303,6 +303,4 @@ class FullDisk(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    if os.geteuid() or subprocess.run(['unshare', '-m', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt'], stderr=subprocess.DEVNULL).returncode:
-        sys.exit('NOT TESTED: a full disk, since no file system can be mounted here')
     unittest.main(argv=[sys.argv[0], '-v'])

@@ -20,7 +20,7 @@ import urllib.error
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, free_ports, wait_for  # noqa: E402
+from cluster import SERVERS, Cluster, Sink, free_ports, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 LAST = '''stream|from().measurement('{0}').groupBy(*)|httpOut('last')'''
@@ -237,7 +237,7 @@ remote_write:
 
     def amtool(self, member, *args):
         done = subprocess.run(['amtool', f'--alertmanager.url={member.url}', *args], capture_output=True,
-                              text=True, timeout=20, env={'HOME': str(self.folder), 'PATH': '/usr/bin:/bin'})
+                              text=True, timeout=20, env={'HOME': str(self.folder), 'PATH': f'{SERVERS}/usr/bin:/usr/bin:/bin'})
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 

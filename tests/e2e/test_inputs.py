@@ -10,7 +10,6 @@ import http.server
 import json
 import os
 import pathlib
-import shutil
 import socket
 import ssl
 import subprocess
@@ -20,7 +19,7 @@ import threading
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, free_ports, self_signed, soak_only, wait_for  # noqa: E402
+from cluster import SERVERS, Cluster, free_ports, requires, self_signed, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 
@@ -194,8 +193,6 @@ class Inputs(unittest.TestCase):
     def try_service(self, name, element):
         return json.loads(self.member.request('POST', f'/kapacitor/v1/service-tests/{name}', {'id': element})[1])
 
-    @unittest.skipUnless(os.geteuid() == 0 and shutil.which('dnsmasq', path='/usr/sbin:/usr/bin'),
-                         'needs root and dnsmasq: NOT TESTED')
     def test_scraping_prometheus_and_openmetrics(self):
         """Prometheus itself, and an application that answers in OpenMetrics whatever it is asked for."""
         class App(http.server.BaseHTTPRequestHandler):
@@ -244,6 +241,7 @@ class Inputs(unittest.TestCase):
         wait_for('a line with an exemplar and a time in seconds', lambda: value('app') == ['2023-11-14T22:13:20.789Z', 17])
         wait_for('a metric of Prometheus', lambda: (value('prometheus') or [0, 0])[1] == 1)
 
+    @requires('namespaces')
     def test_discoveries(self):
         """By DNS (a dnsmasq that the server alone asks), Consul, Kubernetes, Marathon and Triton, as far as these are asked."""
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -270,8 +268,8 @@ class Inputs(unittest.TestCase):
         nobody, = free_ports(1)
         resolver = f'127.{os.getpid() % 200 + 1}.7.53'
         (folder / 'resolv.conf').write_text(f'nameserver {resolver}\n')
-        dns = subprocess.Popen([shutil.which('dnsmasq', path='/usr/sbin:/usr/bin'), '--keep-in-foreground', '--conf-file=/dev/null', '--no-hosts',
-                                '--no-resolv', '--bind-interfaces', f'--listen-address={resolver}', '--user=root', '--pid-file',
+        dns = subprocess.Popen(['dnsmasq', '--no-daemon', '--conf-file=/dev/null', '--no-hosts',
+                                '--no-resolv', '--bind-interfaces', f'--listen-address={resolver}',
                                 '--address=/test.lan/127.0.0.1', '--local=/gone.lan/', f'--srv-host=_metrics._tcp.test.lan,srv.test.lan,{srv}'],
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.addCleanup(dns.wait)
@@ -342,7 +340,6 @@ class Inputs(unittest.TestCase):
         wait_for('it is told', lambda: any('keeping the previous targets' in line and 'cannot resolve _metrics._tcp.test.lan' in line
                                            for line in self.member.log.read_text().splitlines()), 30)
 
-    @unittest.skipUnless(shutil.which('collectd', path='/usr/sbin:/usr/bin'), 'collectd is not installed: NOT TESTED')
     @soak_only
     def test_collectd(self):
         port, = free_ports(1)
@@ -353,6 +350,7 @@ class Inputs(unittest.TestCase):
   enabled = true
   bind-address = "127.0.0.1:{port}"
   retention-policy = "autogen"
+  typesdb = "{SERVERS}/usr/share/collectd/types.db"
   security-level = "sign"
   auth-file = "{folder}/users"
 ''', 'collectd', 'load_midterm', 'host')
@@ -362,6 +360,8 @@ class Inputs(unittest.TestCase):
 Hostname "{level}"
 FQDNLookup false
 BaseDir "{folder}"
+PluginDir "{SERVERS}/usr/lib/collectd"
+TypesDB "{SERVERS}/usr/share/collectd/types.db"
 Interval 1
 LoadPlugin load
 LoadPlugin network
@@ -373,7 +373,7 @@ LoadPlugin network
   </Server>
 </Plugin>
 ''')
-            process = subprocess.Popen([shutil.which('collectd', path='/usr/sbin:/usr/bin'), '-f', '-C', config, '-P',
+            process = subprocess.Popen(['collectd', '-f', '-C', config, '-P',
                                         folder / f'{level}.pid'], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
             self.addCleanup(process.wait)
             self.addCleanup(process.terminate)

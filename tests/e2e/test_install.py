@@ -13,7 +13,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, requires, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else 'build/debug').resolve()
 TASK = '''dbrp "d"."r"
@@ -50,9 +50,8 @@ class Install(unittest.TestCase):
         self.assertIn('etc/prometheus-alerts.yml', named)
         self.assertEqual([n for n in named if not (self.docs / n).exists()], [])
 
+    @requires('namespaces', 'other users')
     def test_the_machine_is_prepared_for_the_service(self):
-        if os.getuid() != 0:
-            self.skipTest('NOT TESTED: the user kapacitor, as this is not root')
         etc = self.root / 'machine/etc'
         (etc / 'kapacitor').mkdir(parents=True)
         (etc / 'passwd').write_text('root:x:0:0:root:/root:/bin/sh\n')

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The guide in network namespaces: two hosts named serverA and serverB, the default ports, the exact output of
-`member list`. Names resolve through /etc/netns/NAME/hosts, which only processes inside the namespace see; as on a new
+`member list`. Names resolve through a hosts file that only processes inside the namespace see; as on a new
 Debian machine, a host's own name is 127.0.1.1 there.
 
 usage: test_namespaces.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
@@ -16,7 +16,8 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import soak_only, wait_for  # noqa: E402
+from cluster import requires, soak_only, wait_for  # noqa: E402
+from network import enter_host  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 HOSTS = {'serverA': '10.99.7.1', 'serverB': '10.99.7.2'}
@@ -36,7 +37,7 @@ class Host:
         self.folder = pathlib.Path(folder) / name
         self.folder.mkdir()
         self.process = None
-        etc = pathlib.Path('/etc/netns') / self.netns
+        etc = self.folder / 'etc'
         etc.mkdir(parents=True)
         known = hosts | {name: own}
         (etc / 'hosts').write_text('127.0.0.1 localhost\n' + ''.join(f'{ip} {n}\n' for n, ip in known.items()))
@@ -47,7 +48,7 @@ class Host:
                                                     '[load]\n  enabled = false\n[[influxdb]]\n  enabled = false\n')
 
     def command(self, *args):
-        return ['ip', 'netns', 'exec', self.netns, *map(str, args)]
+        return [*enter_host(self.netns, self.folder / 'etc'), *map(str, args)]
 
     def start(self):
         self.process = subprocess.Popen(self.command(BUILD / 'cmd/kapacitord', '-config', self.folder / 'kapacitor.conf'),
@@ -70,9 +71,9 @@ class Host:
     def remove(self):
         self.stop()
         subprocess.run(['ip', 'netns', 'del', self.netns], check=False)
-        shutil.rmtree(pathlib.Path('/etc/netns') / self.netns, ignore_errors=True)
 
 
+@requires('namespaces', 'virtual networks')
 class Hosts(unittest.TestCase):
     """Two hosts, connected."""
     addresses, hostname = HOSTS, None           # None: each its own name

@@ -21,8 +21,9 @@ import unittest
 import yaml
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Failed, Sink, soak_only, wait_for  # noqa: E402
+from cluster import ROOT, Failed, Sink, requires, soak_only, wait_for  # noqa: E402
 from netns import NET, Net, sh  # noqa: E402
+from network import enter_host  # noqa: E402
 from test_doors import modules  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -43,7 +44,7 @@ class Pod:
         self.netns = f'{kube.net.prefix}p{ordinal}'
         self.address = self.process = None
         self.log = kube.net.folder / f'{self.name}.log'
-        self.etc = pathlib.Path('/etc/netns') / self.netns
+        self.etc = kube.net.folder / f'{self.name}-etc'
         self.volume = kube.net.folder / self.name
         self.new_volume()
 
@@ -87,7 +88,7 @@ class Pod:
                   f'--no-new-privs --bounding-set -all --inh-caps -all "$@"')
         with open(self.log, 'ab') as log:
             self.process = subprocess.Popen(
-                ['ip', 'netns', 'exec', self.netns, 'unshare', '--uts', 'sh', '-c', script, 'sh',
+                [*enter_host(self.netns, self.etc), 'unshare', '--uts', 'sh', '-c', script, 'sh',
                  ROOT / 'etc/container-entrypoint', *self.kube.container['args']],
                 env=self.environment(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd='/')
 
@@ -154,7 +155,6 @@ class Pod:
             self.process.kill()
             self.process.wait()
         sh('ip', 'netns', 'del', self.netns, check=False)
-        shutil.rmtree(self.etc, ignore_errors=True)
 
 
 class Kube:
@@ -232,6 +232,7 @@ class Images(unittest.TestCase):
         self.assertIn('.env', (ROOT / '.gitignore').read_text().splitlines())
 
 
+@requires('namespaces', 'virtual networks', 'other users')
 class Pods(unittest.TestCase):
     def setUp(self):
         self.kube = Kube()

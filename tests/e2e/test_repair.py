@@ -14,7 +14,8 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Failed, soak_only, wait_for  # noqa: E402
+from cluster import ROOT, Failed, requires, soak_only, wait_for  # noqa: E402
+from network import enter_host  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[-1]).resolve()
 UUID = re.compile(r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}')
@@ -46,7 +47,7 @@ class Host:
 
     def __init__(self, hub, number, folder):
         self.name, self.netns = 'server' + 'ABCDE'[number], f'{hub}{number}'
-        self.folder, self.process, self.etc = folder / self.name, None, pathlib.Path('/etc/netns') / self.netns
+        self.folder, self.process, self.etc = folder / self.name, None, folder / f'{self.name}-etc'
         (self.folder / 'data').mkdir(parents=True)
         (self.folder / 'logs').mkdir()
         for path in 'data', 'logs':
@@ -63,9 +64,9 @@ class Host:
             '[[influxdb]]\n  enabled = false\n')
 
     def command(self, script):
-        inside = ('echo "$0" >/proc/sys/kernel/hostname; mount -t tmpfs none /var/lib && mkdir /var/lib/kapacitor && '
+        inside = ('hostname "$0"; mount -t tmpfs none /var/lib && mkdir /var/lib/kapacitor && '
                   f'mount --bind "$1/data" /var/lib/kapacitor && cd "$1" && {script}')
-        return ['ip', 'netns', 'exec', self.netns, 'unshare', '--uts', 'sh', '-c', inside, self.name, self.folder]
+        return [*enter_host(self.netns, self.etc), 'unshare', '--uts', 'sh', '-c', inside, self.name, self.folder]
 
     def environment(self):
         paths = [BUILD / 'cmd', os.environ['PATH']]
@@ -113,9 +114,9 @@ class Host:
     def remove(self):
         self.end('kill')
         subprocess.run(['ip', 'netns', 'del', self.netns], check=False)
-        shutil.rmtree(self.etc, ignore_errors=True)
 
 
+@requires('namespaces', 'virtual networks', 'other users')
 class Repair(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix='kapacitor-repair-'))

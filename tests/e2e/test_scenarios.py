@@ -15,7 +15,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Failed, Sink, soak_only, wait_for, wait_one_view, wait_probes, wait_settled, wait_stored  # noqa: E402
+from cluster import SOAK, Failed, Sink, requires, soak_only, wait_for, wait_one_view, wait_probes, wait_settled, wait_stored  # noqa: E402
 from netns import NET, Net  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[2] if len(sys.argv) > 2 and sys.argv[2] else sys.argv[1]).resolve()
@@ -50,6 +50,7 @@ class Endpoint(Sink):
         return lost
 
 
+@requires('namespaces', 'virtual networks')
 class Hosts(unittest.TestCase):
     """Five members and what is done with them."""
     delay = DELAY

@@ -14,7 +14,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Failed, wait_for  # noqa: E402
+from cluster import ROOT, Failed, requires, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 # A reader is slower than the server, so the test repeats commands that only read until they show the result.
@@ -27,6 +27,7 @@ def words(text):
     return [VARIES.sub('*', line).split() for line in text.splitlines()]
 
 
+@requires('namespaces')
 class Tutorials(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory(prefix='kapacitor-tutorial-')

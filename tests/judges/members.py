@@ -69,7 +69,7 @@ class Member(Host):
         (self.folder / 'hosts').write_text(''.join(f'{address} {name}\n' for name, address in hosts.items()))
 
     def command(self) -> list[str]:
-        script = 'echo "$0" > /proc/sys/kernel/hostname && mount --bind "$1" /etc/hosts && shift && exec env "$@"'
+        script = 'hostname "$0" && mount --bind "$1" /etc/hosts && shift && exec env "$@"'
         return [*self.network.at(self.name), 'unshare', '--uts', 'sh', '-c', script, self.name, str(self.folder / 'hosts'),
                 *self.environment, str(self.build / 'cmd/kapacitord'), '-config', str(self.config)]
 

@@ -29,6 +29,8 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#define SERVERS "build/servers" /* scripts/install-packages unpacks them */
+
 extern char **environ;
 
 static char dir[TEMP_PATH_BYTES];
@@ -741,7 +743,7 @@ TEST(mqtt)
                                                        "listener %d 127.0.0.1\nlistener %d 127.0.0.1\n"
                                                        "protocol websockets\nallow_anonymous true\n",
                                                        dir, port, web));
-    char *const argv[] = { (char *)(uintptr_t) "/usr/sbin/mosquitto", (char *)(uintptr_t) "-c",
+    char *const argv[] = { (char *)(uintptr_t)(SERVERS "/usr/sbin/mosquitto"), (char *)(uintptr_t) "-c",
                            kap_arena_printf(a, "%s/mosquitto.conf", dir), NULL };
     const pid_t pid = start(argv);
     if (pid == 0 || !connects(port)) {
@@ -815,7 +817,7 @@ TEST(mqtt_with_tls_and_login)
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
     make_certificate(a);
     /* made with mosquitto_passwd: the password is s3cret */
-    char *const passwd[] = { (char *)(uintptr_t) "/usr/bin/mosquitto_passwd",
+    char *const passwd[] = { (char *)(uintptr_t)(SERVERS "/usr/bin/mosquitto_passwd"),
                              (char *)(uintptr_t) "-c",
                              (char *)(uintptr_t) "-b",
                              kap_arena_printf(a, "%s/passwd", dir),
@@ -832,7 +834,7 @@ TEST(mqtt_with_tls_and_login)
                           "listener %d 127.0.0.1\ncertfile %s/tls.crt\nkeyfile %s/tls.key\n"
                           "listener %d 127.0.0.1\nprotocol websockets\ncertfile %s/tls.crt\nkeyfile %s/tls.key\n",
                           dir, plain, port, dir, dir, web, dir, dir));
-    char *const argv[] = { (char *)(uintptr_t) "/usr/sbin/mosquitto", (char *)(uintptr_t) "-c",
+    char *const argv[] = { (char *)(uintptr_t)(SERVERS "/usr/sbin/mosquitto"), (char *)(uintptr_t) "-c",
                            kap_arena_printf(a, "%s/mosquitto.conf", dir), NULL };
     const pid_t pid = start(argv);
     if (pid == 0 || !connects(port)) {
@@ -890,7 +892,7 @@ static pid_t start_snmptrapd(struct kap_arena *a, const char *conf, int port)
 {
     spit(in_dir(a, "snmptrapd.conf"), conf);
     unlink(in_dir(a, "traps"));
-    char *const argv[] = { (char *)(uintptr_t) "/usr/sbin/snmptrapd",
+    char *const argv[] = { (char *)(uintptr_t)(SERVERS "/usr/sbin/snmptrapd"),
                            (char *)(uintptr_t) "-f",
                            (char *)(uintptr_t) "-C",
                            (char *)(uintptr_t) "-c",
@@ -1300,6 +1302,7 @@ int main(void)
     TEMP_PATH(dir, "kap-sinks-XXXXXX");
     if (!mkdtemp(dir))
         return 1;
+    setenv("SNMP_PERSISTENT_DIR", dir, 1); /* else snmptrapd writes to /var/lib/snmp */
     const int failed = run_all_tests(NULL, NULL);
     static const char *const files[] = { "log",     "many",    "exec",    "sink.py", "mail",           "mail-tls",
                                          "mail.go", "tls.key", "tls.crt", "passwd",  "mosquitto.conf", "snmptrapd.conf",
