@@ -17,6 +17,13 @@ if get_option('optimization') in ['2', '3']
     add_project_arguments(cc.get_supported_arguments('-Wa,-mbranches-within-32B-boundaries'), language: ['c', 'cpp'])
 endif
 
+# Each optimised build is hardened. Sanitizers have their own checks, which fortified calls would bypass.
+if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
+    add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong',
+                          cc.get_supported_arguments('-fstack-clash-protection'), language: ['c', 'cpp'])
+    add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: ['c', 'cpp'])
+endif
+
 # libbacktrace comes with GCC, in a folder of headers that Clang does not search.
 if cc.get_id() == 'clang'
     add_project_arguments('-idirafter', run_command('gcc', '-print-file-name=include', check: true).stdout().strip(), language: 'c')

@@ -43,7 +43,8 @@ foreach program, names : programs
     # a build folder from when each program had a folder of its own
     run_command('rmdir', meson.current_build_dir() / program, check: false)
     if program_sources.length() > 0
-        built = executable(program, program_sources, dependencies: kap_for_programs, link_args: fixed_address, install: true)
+        built = executable(program, program_sources, dependencies: kap_for_programs, link_args: fixed_address,
+                           pie: fixed_address.length() == 0, install: true)
         user_programs += built
         if program == 'kapacitor'
             kapacitor_client = built

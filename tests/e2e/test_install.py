@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What `make install` and the package bring: files, links between them, the service's user, versions, rules for Prometheus.
 
-usage: test_install.py DEBUG_BUILD
+usage: test_install.py DEBUG_BUILD RELEASE_BUILD
 """
 import os
 import pathlib
@@ -16,6 +16,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import ROOT, Cluster, requires, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else 'build/debug').resolve()
+RELEASE = pathlib.Path(sys.argv[2] if len(sys.argv) > 2 else 'build/plain').resolve()
 TASK = '''dbrp "d"."r"
 stream|from().measurement('m')|alert().crit(lambda: "v" > 0).topic('t')|influxDBOut().cluster('away').database('out').retentionPolicy('r').measurement('m')
 '''
@@ -81,6 +82,12 @@ class Versions(unittest.TestCase):
         for older, newer in zip(order, order[1:]):
             if self.package(1) != f'1:{version}':  # else this commit is a release
                 run('dpkg', '--compare-versions', older, 'lt', newer)
+
+    def test_optimised_programs_are_hardened(self):
+        for program in ('kapacitord', 'kapacitor', 'kapacitor-ctl', 'tickfmt'):
+            elf = run('readelf', '--wide', '--dynamic', '--segments', '--dyn-syms', RELEASE / 'cmd' / program)
+            marks = ('__stack_chk_fail', r'printf_chk\b', 'BIND_NOW', 'GNU_RELRO', r'FLAGS_1.* PIE\b', r'GNU_STACK.* RW ')
+            self.assertEqual([mark for mark in marks if not re.search(mark, elf)], [], program)
 
     def test_programs_have_the_version_of_the_sources(self):
         version = re.search(r"project\(.*version: '([\d.]+)'", (ROOT / 'meson.build').read_text())[1]
