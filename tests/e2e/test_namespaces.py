@@ -58,9 +58,9 @@ class Host:
     def ctl(self, *args):
         return subprocess.run(self.command(BUILD / 'cmd/kapacitor-ctl', *args), capture_output=True, text=True)
 
-    def probes(self):
+    def probes(self, counter='probes'):
         stats = json.loads(subprocess.run(self.command(BUILD / 'cmd/kapacitor', 'vars'), capture_output=True, check=True).stdout)
-        return next(s['values']['probes'] for s in stats['kapacitor'].values() if s['name'] == 'kapacitor_cluster')
+        return next(s['values'][counter] for s in stats['kapacitor'].values() if s['name'] == 'kapacitor_cluster')
 
     def stop(self):
         if self.process:
@@ -106,7 +106,7 @@ class Hosts(unittest.TestCase):
         for host, before in [(h, h.probes()) for h in self.hosts]:
             wait_for(f'{host.name} probes', lambda h=host, n=before: h.probes() >= n + 3)
         for host in self.hosts:                     # The probes reach the others, and not a process with that address here.
-            self.assertNotIn('is suspected', (host.folder / 'log').read_text())
+            self.assertEqual(host.probes('probes_failed'), 0)
 
 
 class Localhost(Hosts):
