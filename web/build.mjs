@@ -32,6 +32,7 @@ function install() {
     execFileSync('flock', [file('package-lock.json'), ...again], { stdio: ['ignore', 'inherit', 'inherit'] })
     return
   }
+  console.log(`== Installing the console's packages from npm${all ? ', with those for tests' : ''}`)
   const omit = all ? [] : ['--omit=dev']
   execFileSync('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error', ...omit], { cwd: here, stdio: ['ignore', 'ignore', 'inherit'] })
   writeFileSync(file('node_modules/.installed'), `${digest(readFileSync(file('package-lock.json')), 'hex')} ${all ? 'all' : 'build'}`)

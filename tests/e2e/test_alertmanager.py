@@ -19,7 +19,7 @@ import urllib.parse
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SERVERS, Member, free_ports, wait_for  # noqa: E402
+from cluster import SERVERS, Member, free_ports, requires, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 LABELS = {'alertname': 'DiskFull', 'severity': 'page', 'id': '7', 'host': 'web1', 'kapacitor': 'a "b"\\c'}
@@ -37,6 +37,7 @@ def silence(*matchers, **more):
     return {'matchers': [matcher(*m) for m in matchers], 'startsAt': at(-60), 'endsAt': at(3600), 'createdBy': 'ann', 'comment': 'new disks', **more}
 
 
+@requires('namespaces')
 class Alertmanager(unittest.TestCase):
     maxDiff = None
 
