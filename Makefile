@@ -1,6 +1,7 @@
-# The front door. `make run` and `make check` do all set-up on a fresh Debian 12 machine.
+# The front door. `make run` and `make check` do all set-up on a fresh Debian 12 or 13, as root or with sudo.
 #   run      install what is missing, build, walk through the clustering guide on live data
-#   check    install what is missing, build with sanitizers, run all that proves the project (about 10 minutes on 2 cores)
+#   check    install what is missing, build with sanitizers too, run all that proves the project
+#            STRICT=1, as in CI: a skipped step fails, all end-to-end tests have sanitizers, clang-tidy and cppcheck run
 #   test     the everyday subset (under 2 minutes)      soak    the long forms, fresh seeds, fuzzing, ThreadSanitizer (hours)
 #            tests/steps.py lists the steps of these three; `scripts/run-tests --help` says how to run some of them
 #   build    the release build in build/release         bench   the benchmarks
@@ -10,16 +11,23 @@
 #            ARCH=arm64 for another processor, in a container: some libraries can be installed for one processor at a time
 SHELL = /bin/bash
 RELEASE = build/release
-# The release build without link-time optimisation. The compiler cache has its objects, while linking the release
-# build takes eight minutes of processor time after each change. `make soak` tests the release build itself.
-OPTIMISED = build/optimised
+# For `run` and `check`: no sanitizers, little optimisation and none at link time. `make soak` tests the release build itself.
+PLAIN = build/plain
 DEBUG = build/debug
 FUZZ = build/fuzz
 FUZZ_SECONDS ?= 15
 PREFIX ?= /usr/local
 DESTDIR ?=
+# The caches of the compiler, npm and the linters. Clones can share a folder.
+export KAP_CACHE ?= $(CURDIR)/build/cache
+export CCACHE_DIR ?= $(KAP_CACHE)/ccache
+export CCACHE_NOHASHDIR = 1
+export CCACHE_DEPEND = 1
+export npm_config_cache ?= $(KAP_CACHE)/npm
+export PATH := $(CURDIR)/build/servers/usr/bin:$(PATH)
 
-.PHONY: run check test soak build debug bench bench-check fuzz lint docs format install deb setup setup-check clean
+.PHONY: run check test soak build debug bench bench-check fuzz lint docs format install deb setup setup-check setup-soak clean
+.NOTPARALLEL:
 .DEFAULT_GOAL := build
 
 setup:
@@ -29,40 +37,50 @@ setup:
 setup-check:
 	@scripts/install-packages check
 	@node web/build.mjs --install --all
+setup-soak: setup-check
+	@scripts/install-packages soak
 
+# $(call configure,OPTIONS) sets up the folder of the target. Meson's output is shown only if it fails.
+configure = @echo "== Configuring $(@D)"; said=$$(meson setup $(@D) $(1) 2>&1) || { tail -n 20 <<<"$$said"; exit 1; }
+comma = ,
 $(RELEASE)/build.ninja:
-	meson setup $(RELEASE) --buildtype=release -Db_lto=true -Dtests=false >/dev/null
-$(OPTIMISED)/build.ninja:
-	meson setup $(OPTIMISED) --buildtype=release -Dtests=false >/dev/null
+	$(call configure,--buildtype=release -Db_lto=true -Dtests=false)
+$(PLAIN)/build.ninja:
+	$(call configure,-Ddebug=false -Doptimization=1 -Db_ndebug=true -Dtests=false)
 $(DEBUG)/build.ninja:
-	meson setup $(DEBUG) -Dwerror=true -Ddebug=true -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Ddefault_library=shared >/dev/null
+	$(call configure,-Dwerror=true -Ddebug=true -Doptimization=1 -Db_sanitize=address$(comma)undefined -Db_lundef=false -Ddefault_library=shared)
+# A build that was set up before the test tools were installed has to look for them again.
+build/%/has-test-tools: | build/%/build.ninja
+	$(call configure,--reconfigure)
+	@touch $@
 
 build: setup $(RELEASE)/build.ninja
-	@ninja -C $(RELEASE) --quiet programs
+	@echo "== The release build ends with link-time optimisation, which takes some minutes"
+	@scripts/compile $(RELEASE) programs
 debug: setup-check $(DEBUG)/build.ninja
-	@ninja -C $(DEBUG) --quiet
+	@scripts/compile $(DEBUG)
 
-run: build
-	@scripts/walk $(RELEASE)
+run: setup $(PLAIN)/build.ninja
+	@scripts/compile $(PLAIN) programs
+	@mkdir -p build/tour
+	@TMPDIR="$(CURDIR)/build/tour" scripts/walk $(PLAIN)
 
 test: debug
 	@scripts/run-tests quick $(DEBUG)
-# Objects in the cache serve each clone of the sources, whatever its folder.
-check: export CCACHE_NOHASHDIR = 1
-check: debug $(OPTIMISED)/build.ninja
-	@scripts/run-tests check $(DEBUG) $(OPTIMISED)
-soak: debug $(RELEASE)/build.ninja
+check: setup-check $(PLAIN)/has-test-tools $(DEBUG)/build.ninja
+	@scripts/run-tests check $(DEBUG) $(PLAIN)
+soak: setup-soak debug $(RELEASE)/has-test-tools
 	@scripts/run-tests soak $(DEBUG) $(RELEASE)
 
 bench: build
-	@ninja -C $(RELEASE) --quiet
+	@scripts/compile $(RELEASE)
 	@bench/run $(RELEASE)
-bench-check: setup-check build
-	@ninja -C $(RELEASE) --quiet for-check
+bench-check: setup-check $(RELEASE)/build.ninja
+	@scripts/compile $(RELEASE) bench/bench-parse bench/bench-tasks
 	@bench/check $(RELEASE)
-fuzz: setup-check
+fuzz: setup-soak
 	@scripts/fuzz $(FUZZ) $(FUZZ_SECONDS)
-lint: setup-check debug
+lint: debug
 	@scripts/lint $(DEBUG)
 docs: debug
 	@$(DEBUG)/tests/docs/docs_lambda docs/reference/lambda.md
@@ -73,7 +91,7 @@ docs: debug
 	@scripts/help-pages reference $(DEBUG)/cmd docs/reference/commands.md
 	@python3 -B tests/docs/screenshots.py $(DEBUG) docs/images
 format: setup-check
-	git ls-files '*.c' '*.h' | xargs clang-format-14 -i
+	scripts/list-sources '\.[ch]$$' | xargs clang-format-14 -i
 install: build
 	@PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" scripts/install-files $(RELEASE)
 	@DESTDIR="$(DESTDIR)" scripts/install-service "$(PREFIX)"

@@ -4,6 +4,7 @@
 """
 import enum
 import json
+import os
 import pathlib
 import subprocess
 import sys
@@ -13,23 +14,25 @@ from typing import NamedTuple
 HERE = pathlib.Path(__file__).resolve().parent
 DURATIONS = HERE / 'e2e/durations.json'
 SECONDS_PER_TEST = 10  # the estimate for a step that DURATIONS does not have
+CORES = len(os.sched_getaffinity(0))
 PYTHON = sys.executable
-RELEASE, PROGRAMS = 'build/programs', 'build/test-programs'
+STRICT = os.environ.get('STRICT', '') not in ('', '0')  # as in CI
+RELEASE, PROGRAMS, DEBUG = 'build/programs', 'build/test-programs', 'build/sanitizers'
+NETWORKS = ('namespaces', 'virtual networks')
 SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30, 'tasks': 30}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
 # The cases of the judges in `make check`. Each takes less than two minutes. Seed 7 of twin has task-redundancy = 2,
 # so seed 8 runs with the default.
 JUDGED = {'rig.balancer': '1', 'rig.subscription': '4', 'rig.telegraf': '94', 'twin.telegraf': '7',
           'twin.subscription': '8 --without redundancy', 'night.oncall': '100', 'night.restarts': '101 --without oncall'}
-# These files assert short times, and use fixed addresses in a network namespace of their own.
-TIMED_FILES = ('scenarios', 'namespaces')
+QUIET_FILES = ('scenarios',)  # They use only the build without sanitizers.
 
 
 class Load(enum.Enum):
     """How a step loads the machine, which decides when it may start."""
     COMPUTES = 'computes'  # one for each core, with the lowest priority
+    QUIET = 'quiet'  # plays a schedule of faults, to which overload would add others: runs first, beside COMPUTES steps only
     WAITS = 'waits'  # several at a time
-    TIMED = 'timed'  # asserts short times: has a high priority, and starts when the WAITS steps have ended
     ALONE = 'alone'  # runs when all other steps have ended
 
 
@@ -39,6 +42,7 @@ class Step(NamedTuple):
     command: str
     needs: tuple[str, ...] = ()  # steps that stand before it in the list
     slots: int = 1  # how many steps of its kind it counts for
+    features: tuple[str, ...] = ()  # of the machine: see features.py
 
 
 class Builds(NamedTuple):
@@ -47,27 +51,38 @@ class Builds(NamedTuple):
 
 
 def release_builds(b: Builds) -> list[Step]:
-    return [Step(RELEASE, Load.WAITS, f'nice ninja -C {b.release} --quiet programs'),
-            Step(PROGRAMS, Load.COMPUTES, f'ninja -C {b.release} --quiet for-check', (RELEASE,))]
+    return [Step(RELEASE, Load.COMPUTES, f'scripts/compile {b.release} programs', slots=CORES),
+            Step(PROGRAMS, Load.COMPUTES, f'scripts/compile {b.release} for-check', (RELEASE,), slots=CORES)]
 
 
-def isolated(command: str) -> str:
-    return f"unshare --net bash -c 'ip link set lo up && exec {command}'"
+def list_linters(b: Builds) -> list[Step]:
+    """The linters of C parse all files again, which takes minutes without their cache. So only a strict run has them."""
+    def make_step(name: str, needs: tuple[str, ...] = (), features: tuple[str, ...] = ()) -> Step:
+        return Step(f'lint/{name}', Load.COMPUTES, f'scripts/lint {b.debug} {name}', needs, features=features)
+
+    steps = [make_step('layout', features=('LLVM 14',)), make_step('layers', (DEBUG,)), make_step('web'), make_step('scripts')]
+    return steps + [make_step('clang-tidy', (DEBUG,), ('LLVM 14',)), make_step('cppcheck', (DEBUG,))] * STRICT
 
 
-def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]:
-    """One step for each part that tests/e2e/parts.py finds, the longest first. `of_file` has further variables."""
+def end_to_end(b: Builds, variables: str, of_file: dict[str, str], sanitizes_all: bool) -> list[Step]:
+    """One step for each part that tests/e2e/parts.py finds, the longest first. `of_file` has further variables.
+
+    Sanitizers double the cost of a part. Without `sanitizes_all`, only the first part of each file has them."""
     known = json.loads(DURATIONS.read_text())
     parts = json.loads(subprocess.run(['env', variables, PYTHON, HERE / 'e2e/parts.py', 'list', b.debug], stdout=subprocess.PIPE,
                                       check=True).stdout)
+    first_parts = {part['name'].split('.')[0]: part for part in reversed(parts)}
     parts.sort(key=lambda part: -known.get(f'e2e/{part["name"]}', SECONDS_PER_TEST * part['tests']))
     steps = []
     for part in parts:
         file = part['name'].split('.')[0]
-        second, needs = (b.release, (RELEASE,)) if part['release'] else (b.debug, ())
-        command = f'{PYTHON} tests/e2e/parts.py run {b.debug} {second} {part["name"]}'
-        load, command = (Load.TIMED, isolated(command)) if file in TIMED_FILES else (Load.WAITS, command)
-        steps.append(Step(f'e2e/{part["name"]}', load, ' '.join(filter(None, [variables, of_file.get(file), command])), needs))
+        load = Load.QUIET if file in QUIET_FILES else Load.WAITS
+        first = b.debug if load is Load.WAITS and (sanitizes_all or part is first_parts[file]) else b.release
+        second = b.release if part['release'] else first
+        needs = tuple(name for name, build in ((DEBUG, b.debug), (PROGRAMS, b.release)) if build in (first, second))
+        command = [variables, of_file.get(file), 'scripts/isolate' * ('namespaces' in part['features']),
+                   f'{PYTHON} tests/e2e/parts.py run {first} {second} {part["name"]}']
+        steps.append(Step(f'e2e/{part["name"]}', load, ' '.join(filter(None, command)), needs, features=tuple(part['features'])))
     return steps
 
 
@@ -88,25 +103,30 @@ def quick(b: Builds, seed: int) -> list[Step]:
 def check(b: Builds, seed: int) -> list[Step]:
     optimised = {f'sim/{name}': f'KAP_SEED=1000 KAP_SEEDS={runs} {b.release}/tests/sim/sim_{name}' for name, runs in SIMULATORS.items()}
     optimised |= {'growth': f'tests/growth/check {b.release}',
-                  'instructions': f'bench/check {b.release}',
                   'determinism': f'{b.release}/bench/determinism',
                   'lanes': f'{b.release}/bench/lanes',
                   'churn': f'{b.release}/tests/soak/soak_churn 100000'}
     return [*release_builds(b),
-            Step('lint', Load.COMPUTES, f'scripts/lint {b.debug} quick'),
-            *quick(b, seed),
-            Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving'),
+            Step(DEBUG, Load.COMPUTES, f'scripts/compile {b.debug}', slots=CORES),
+            *list_linters(b),
+            *(step._replace(needs=(DEBUG,)) for step in quick(b, seed)),
+            Step('checks', Load.COMPUTES, f'{PYTHON} tests/test_checks.py'),
+            Step('instructions', Load.COMPUTES, f'bench/check {b.release}', (PROGRAMS,), features=('the compiler of the instruction counts',)),
+            Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving', (DEBUG,)),
             *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in optimised.items()),
-            Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} 1 --seconds 20', slots=2),
-            *(Step(f'judges/{name}', Load.TIMED, f'{JUDGE} {name.split(".")[0]} {b.release} {case}', (RELEASE,))
+            Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} 1 --seconds 20', (DEBUG,), slots=2, features=NETWORKS),
+            *(Step(f'judges/{name}', Load.QUIET, f'{JUDGE} {name.split(".")[0]} {b.release} {case}', (RELEASE,),
+                   features=NETWORKS + ('tap devices',) * name.startswith('twin'))
               for name, case in JUDGED.items()),  # They are the longest of their kind, so they start first.
-            *end_to_end(b, 'KAP_SEED=1', {}),
-            Step('walk-through', Load.TIMED, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
+            *end_to_end(b, 'KAP_SEED=1', {}, sanitizes_all=STRICT),
+            Step('walk-through', Load.QUIET, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
 
 
 def soak(b: Builds, seed: int) -> list[Step]:
     long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10', 'apply': f'KAP_SEED={seed}', 'time': f'KAP_SEED={seed}'}
     computing = {'instructions': f'bench/check {b.release}',
+                 'determinism': f'{b.release}/bench/determinism',
+                 'lanes': f'{b.release}/bench/lanes',
                  'churn': f'{b.release}/tests/soak/soak_churn 1000000',
                  'moving-states': f'KAP_SEED={seed} KAP_SEEDS=2000 {b.debug}/tests/unit/test_engine_moving',
                  'alert-table': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.debug}/tests/unit/test_state_model',
@@ -132,11 +152,11 @@ def soak(b: Builds, seed: int) -> list[Step]:
             Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
             *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in computing.items()),
             *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
-            *end_to_end(b, 'KAP_SOAK=1', long_forms),
+            *end_to_end(b, 'KAP_SOAK=1', long_forms, sanitizes_all=True),
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} {seed}..{seed + 4} --influxdb'),
             Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed}..{seed + 2} --influxdb', ('build/threads',)),
-            *(Step(f'judges/{name}', Load.TIMED, f'{JUDGE} {name.split(".")[0]} {b.release} {cases} --jobs 2', (RELEASE,))
+            *(Step(f'judges/{name}', Load.QUIET, f'{JUDGE} {name.split(".")[0]} {b.release} {cases} --jobs 2', (RELEASE,))
               for name, cases in judged.items()),
             Step('threads/walk-through', Load.ALONE, 'scripts/check-threads build/tsan cluster', ('build/threads',)),
             *(Step(name, Load.ALONE, command, (RELEASE,)) for name, command in alone.items())]

@@ -5,7 +5,8 @@
     parts.py run DEBUG_BUILD RELEASE_BUILD NAME         NAME: alerts, alerts.Silences, alerts.Silences.2 or alerts.Silences.test_x
 
 A part is a class of test_FILE.py. A class is divided further into parts of at most
-`tests_per_part` tests: by default 4, or all of them if they share a setUpClass(). A skipped test fails its part.
+`tests_per_part` tests: by default 4, or all of them if they share a setUpClass().
+The tests of a part require the same features of the machine. A skipped test fails its part.
 """
 import importlib
 import json
@@ -18,7 +19,7 @@ import sys
 import unittest
 from collections.abc import Iterator
 from types import ModuleType
-from typing import NoReturn
+from typing import Any, NoReturn, cast
 
 import cluster
 
@@ -26,11 +27,20 @@ HERE = pathlib.Path(__file__).resolve().parent
 TESTS_PER_PART = 4
 
 
+def get_features(case: type[unittest.TestCase], test: str) -> tuple[str, ...]:
+    """What @requires says of the test, or else of its class."""
+    return tuple(getattr(getattr(case, test), 'features', getattr(case, 'features', ())))
+
+
 def divide(case: type[unittest.TestCase]) -> list[list[str]]:
     names = list(unittest.defaultTestLoader.getTestCaseNames(case))
     shared = any('setUpClass' in vars(base) for base in case.__mro__ if base is not unittest.TestCase)
-    count = math.ceil(len(names) / getattr(case, 'tests_per_part', len(names) + 1 if shared else TESTS_PER_PART))
-    return [names[i::count] for i in range(count)]
+    parts = []
+    for features in sorted({get_features(case, name) for name in names}):
+        alike = [name for name in names if get_features(case, name) == features]
+        count = math.ceil(len(alike) / getattr(case, 'tests_per_part', len(alike) if shared else TESTS_PER_PART))
+        parts += [alike[i::count] for i in range(count)]
+    return parts
 
 
 def parts_of(module: ModuleType) -> Iterator[tuple[str, list[str]]]:
@@ -54,8 +64,11 @@ def list_parts(debug: str) -> None:
     for file in sorted(HERE.glob('test_*.py')):
         name = file.stem.removeprefix('test_')
         sys.argv, release = [str(file), debug, debug], uses_release(file)
-        found += [{'name': f'{name}.{part}', 'tests': len(tests), 'release': release}
-                  for part, tests in parts_of(importlib.import_module(file.stem))]
+        module = importlib.import_module(file.stem)
+        for part, tests in parts_of(module):
+            case, test = tests[0].split('.')
+            features = get_features(getattr(module, case), test)
+            found.append({'name': f'{name}.{part}', 'tests': len(tests), 'release': release, 'features': features})
     print(json.dumps(found))
 
 
@@ -79,7 +92,7 @@ def run_part(debug: str, release: str, name: str) -> None:
     def main(*_: object, **__: object) -> NoReturn:
         module, loader = sys.modules['__main__'], unittest.defaultTestLoader
         suite = loader.loadTestsFromNames(dict(parts_of(module)).get(part, [part]), module) if part else loader.loadTestsFromModule(module)
-        result = unittest.TextTestRunner(verbosity=2, resultclass=TimedResult).run(suite)
+        result = unittest.TextTestRunner(verbosity=2, resultclass=cast(Any, TimedResult)).run(suite)
         for test, reason in result.skipped:
             print(f'NOT TESTED: {test}: {reason}')
         sys.exit(not result.wasSuccessful() or bool(result.skipped) or not result.testsRun)

@@ -1,0 +1,67 @@
+#!/usr/bin/env python3
+"""The scripts that check the project: they find planted faults, count skipped steps, and leave nothing behind."""
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+# Runs scripts/run-tests with two steps: a command, and one that requires a missing feature.
+RUNNER = '''
+import runpy, sys
+sys.path.insert(0, 'tests')
+import features, steps
+features.PROBES['a tape drive'] = 'echo no such device >&2; false'
+command = sys.argv.pop()
+steps.MODES['quick'] = lambda *_: [steps.Step('first', steps.Load.WAITS, command),
+                                   steps.Step('tape', steps.Load.WAITS, 'false', features=('a tape drive',))]
+runpy.run_path('scripts/run-tests', run_name='__main__')
+'''
+
+
+class Checks(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in 'src', 'cmd', 'tmp':
+            (self.folder / name).mkdir()
+
+    def is_banned(self, call):
+        (self.folder / 'src/planted.c').write_text(f'    {call};\n')
+        return subprocess.run([ROOT / 'scripts/check-banned'], cwd=self.folder, capture_output=True).returncode == 1
+
+    def test_banned_functions_are_found(self):
+        for call in ('strcpy(to, from)', 'strcat(to, from)', 'sprintf(to, "%d", n)', 'vsprintf(to, f, ap)', 'n = atoi(s)', 'strtok(s, ",")',
+                     'localtime(&t)', 'gmtime (t)', 'alloca(8)', 'usleep(1)'):
+            self.assertTrue(self.is_banned(call), call)
+        for call in 'kap_asprintf("%d", n)', 'gmtime_r(&t, &tm)':
+            self.assertFalse(self.is_banned(call), call)
+
+    def start_runner(self, command, strict=''):
+        return self.enterContext(subprocess.Popen([sys.executable, '-c', RUNNER, 'quick', self.folder, command], cwd=ROOT, text=True,
+                                                  env=os.environ | {'STRICT': strict, 'TMPDIR': str(self.folder / 'tmp')},
+                                                  stdout=subprocess.PIPE))
+
+    def test_a_skipped_step_is_named_first_and_fails_only_a_strict_run(self):
+        for strict, code, last in ('', 0, '1 passed, 0 failed, 1 skipped'), ('1', 1, '1 passed, 1 failed'):
+            runner = self.start_runner('true', strict)
+            lines = runner.communicate()[0].splitlines()
+            self.assertIn('tape (requires a tape drive: no such device)', lines[1])
+            self.assertEqual((runner.returncode, lines[-1]), (code, last))
+
+    def test_ctrl_c_leaves_no_file_and_no_process(self):
+        pipe = self.folder / 'pipe'
+        os.mkfifo(pipe)
+        runner = self.start_runner(f"mktemp; setsid -w sh -c 'echo started; sleep 60; echo survived' >{pipe}")
+        with open(pipe) as output:
+            self.assertEqual(output.readline(), 'started\n')
+            runner.send_signal(signal.SIGINT)
+            self.assertEqual(output.read(), '')
+        self.assertEqual(runner.wait(), 130)
+        self.assertEqual(list((self.folder / 'tmp').iterdir()), [])
+
+
+if __name__ == '__main__':
+    unittest.main()
