@@ -239,7 +239,7 @@ static void add(struct kap_incidents *x, size_t order)
 {
     struct problem *p = x->v[order];
     struct joining j = { .at_ns = p->shown.begun_ns };
-    size_t where;
+    size_t where = 0;
     const bool has_place = find_place(x, p, &where);
     struct incident *before = find_before(p);
     join_all(x, &j, p->host, NULL);

@@ -6,4 +6,4 @@ sources += files(
     'tls.c',
 )
 sources += custom_target('rpc.pb-c', input: 'rpc.proto', output: ['rpc.pb-c.c', 'rpc.pb-c.h'],
-    command: [find_program('protoc-c'), '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
+    command: [find_program('protoc'), '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
