@@ -66,7 +66,8 @@ static int check(sqlite3 *db, const struct kap_db_schema *schema, bool has_versi
         code = SQLITE_CORRUPT;
     if (code != SQLITE_OK || (size_t)version > schema->nmigrations)
         return code;
-    code = expect_none(db, "SELECT count(*) FROM pragma_quick_check(1) WHERE quick_check <> 'ok'");
+    /* Without a limit of errors: SQLite 3.46 takes any argument of this function for the name of a table. */
+    code = expect_none(db, "SELECT count(*) FROM pragma_quick_check WHERE quick_check <> 'ok'");
     if (code == SQLITE_OK && version == 0)
         code = expect_none(db, "SELECT count(*) FROM sqlite_master");
     return code == SQLITE_OK && (size_t)version == schema->nmigrations ? check_rows(db, schema) : code;
