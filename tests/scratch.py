@@ -27,7 +27,7 @@ def remove_folder(folder: str, kept: pathlib.Path) -> None:
     while kill_users(folder):
         time.sleep(0.05)
     for log in pathlib.Path(folder).glob('*/judge.log'):
-        shutil.move(log.parent, kept)
+        print(f'{log.parent} is kept as {shutil.move(log.parent, kept)}')
     shutil.rmtree(folder, ignore_errors=True)
     if os.path.exists(folder):  # It has files of the other users of a user namespace.
         subprocess.run([ISOLATE, 'rm', '-rf', folder], check=False)

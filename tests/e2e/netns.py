@@ -6,9 +6,9 @@ import signal
 import tempfile
 
 from cluster import Failed, Member, wait_for
-from network import Network, claim_subnet, sh
+from network import Network, sh
 
-NET = claim_subnet()
+NET = '10.98.0'  # Tests that run side by side are in networks of their own: see scripts/isolate.
 
 
 class Host(Member):

@@ -2,11 +2,9 @@
 
 The test itself is the machine HUB. It sends the data, and receives the alerts.
 """
-import fcntl
 import os
 import pathlib
 import subprocess
-import tempfile
 
 HUB = 'hub'
 
@@ -22,21 +20,6 @@ def enter_host(namespace: str, etc: pathlib.Path) -> list[str]:
     """What to put before a command so that it runs in a network namespace, where the files in `etc` replace those of /etc."""
     script = 'for file in "$0"/*; do mount --bind "$file" "/etc/${file##*/}"; done; exec "$@"'
     return ['ip', 'netns', 'exec', namespace, 'sh', '-ec', script, str(etc)]
-
-
-def claim_subnet() -> str:
-    """The first three numbers of a /24 that no other test uses while this process lives."""
-    for number in range(256):
-        claim = os.open(pathlib.Path(tempfile.gettempdir()) / f'kapacitor-test-subnet-{number}', os.O_CREAT | os.O_RDONLY)
-        try:
-            fcntl.flock(claim, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            # A test that was killed leaves its interface behind.
-            if not sh('ip', 'address', 'show', 'to', f'10.98.{number}.0/24').stdout:
-                return f'10.98.{number}'
-        except BlockingIOError:
-            pass
-        os.close(claim)
-    raise RuntimeError('no subnet of 10.98.0.0/16 is free')
 
 
 class Network:

@@ -195,7 +195,7 @@ class Alertmanager(unittest.TestCase):
         def amtool(url, *args):
             done = subprocess.run(['amtool', f'--alertmanager.url={url}', '--no-version-check', *args], capture_output=True, text=True, timeout=30,
                                   env={'HOME': str(self.folder), 'PATH': f'{SERVERS}/usr/bin:/usr/bin:/bin'})
-            return done.returncode, re.sub(r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d', '', done.stdout + done.stderr)
+            return done.returncode, re.sub(r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\d[ T]\d\d:\d\d:[\d.]+', '', done.stdout + done.stderr)
 
         def same(*args):
             theirs, ours = (amtool(url, *args) for url in self.both)

@@ -174,9 +174,11 @@ class Inputs(unittest.TestCase):
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
                 found = answers.get(self.path)
+                body = found.encode() if isinstance(found, str) else json.dumps(found).encode()
                 self.send_response(200 if found is not None else 404)
+                self.send_header('Content-Length', str(len(body)))  # Python ends TLS without close_notify, as if it were cut off.
                 self.end_headers()
-                self.wfile.write(found.encode() if isinstance(found, str) else json.dumps(found).encode())
+                self.wfile.write(body)
 
             def log_message(self, *args):
                 pass
