@@ -86,7 +86,8 @@ static int64_t round_time(int64_t t_ns, int64_t interval_ns)
 }
 
 /* The samples at even steps. False: there is nothing to forecast from. */
-static bool series(const struct kap_samples *s, const struct kap_reduce_config *c, double **ret, size_t *n)
+static bool series(const struct kap_samples *s, const struct kap_reduce_config *c, double **ret, size_t *n,
+                   size_t *unused)
 {
     const int64_t interval_ns = c->interval_ns;
     if (s->n < 2 || (c->season >= 2 && (int64_t)s->n < c->season) || c->horizon <= 0)
@@ -102,8 +103,10 @@ static bool series(const struct kap_samples *s, const struct kap_reduce_config *
     y[(*n)++] = kap_sample_f(s, 0);
     for (size_t i = 1; i < s->n; i++) {
         const int64_t rounded_ns = round_time(s->v[i].time_ns, interval_ns);
-        if (rounded_ns <= t_ns || (rounded_ns - t_ns) / interval_ns > SERIES_MAX - (int64_t)*n)
-            continue; /* the same step, or a point far out of order */
+        if (rounded_ns <= t_ns || (rounded_ns - t_ns) / interval_ns > SERIES_MAX - (int64_t)*n) {
+            ++*unused; /* the same step, or a point far out of order */
+            continue;
+        }
         for (t_ns += interval_ns; t_ns != rounded_ns; t_ns += interval_ns) {
             KAP_GROW(y, cap, *n + 1);
             y[(*n)++] = NAN;
@@ -172,8 +175,10 @@ static void forecast_all(void *acc, const struct kap_reduce_config *c, bool with
     const struct kap_samples *s = &((struct acc *)acc)->samples;
     struct fit f = { .season = c->season < 2 ? 0 : (size_t)c->season };
     double *y;
-    if (!series(s, c, &y, &f.n))
+    if (!series(s, c, &y, &f.n, &out->unused)) {
+        out->unused = s->n;
         return;
+    }
     f.y = y;
     const size_t nparams = SEASONS + f.season, n = f.n + (size_t)c->horizon;
     double *room = KAP_ARRAY(double, 2 * nparams + f.n + n);

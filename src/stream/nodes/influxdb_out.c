@@ -261,6 +261,8 @@ static struct target *write_point(struct kap_node *n, struct state *s, const str
         t->first_ns = t->n ? KAP_MIN(t->first_ns, p->time_ns) : p->time_ns;
         t->last_ns = t->n ? KAP_MAX(t->last_ns, p->time_ns) : p->time_ns;
         t->n++;
+    } else {
+        kap_node_note_dropped(n, 1, "it has no field with a value");
     }
     return t;
 }

@@ -269,8 +269,11 @@ static void emit(struct kap_node *n, struct kap_reduce_state *s, struct kap_redu
         emit_selected(n, s, g, kg);
         return;
     }
-    s->results.n = 0;
+    s->results.n = s->results.unused = 0;
     s->r->emit(g->acc, s->cfg, &s->results);
+    if (s->results.unused)
+        kap_node_note_dropped(n, s->results.unused,
+                              "it is no further step of the series, or the series is too short or long");
     emit_results(n, s, g, kg);
 }
 

@@ -39,6 +39,7 @@ struct kap_reduced {
 struct kap_results {
     struct kap_reduced *v;
     size_t n, cap;
+    size_t unused; /* points that a function of even steps has left out */
 };
 void kap_results_add(struct kap_results *r, struct kap_reduced v);
 

@@ -175,6 +175,8 @@ TEST(each_node_says_why_it_drops_points)
         { BATCH "|changeDetect('v')", "changeDetect3", "the same", 1 },
         { BATCH "|derivative('v').nonNegative()", "derivative3", "the value fell", 2 },
         { BATCH "|movingAverage('v', 3)", "movingAverage3", "more points", 2 },
+        { BATCH "|holtWinters('v', 1, 0, 1s)", "holtWinters3", "no further step", 1 },
+        { BATCH "|holtWinters('v', 1, 0, 1h)", "holtWinters3", "too short", 4 },
         { "s|difference('v')", "difference2", "more points", 2 },
         { "s|eval(lambda: sqrt(\"v\" - 2.0)).as('v')|mean('v')", "mean3", "NaN", 3 },
         { "s|flatten().on('h')", "flatten2", "replaced", 1 },
