@@ -23,8 +23,9 @@ SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'cal
 JUDGE = f'{PYTHON} tests/judges/run'
 # The cases of the judges in `make check`. Each takes less than two minutes. Seed 7 of twin has task-redundancy = 2,
 # so seed 8 runs with the default.
-JUDGED = {'rig.balancer': '1', 'rig.subscription': '4', 'rig.telegraf': '94', 'twin.telegraf': '7',
-          'twin.subscription': '8 --without redundancy', 'night.oncall': '100', 'night.restarts': '101 --without oncall'}
+JUDGED = {'rig.balancer': '1 --untimed', 'rig.subscription': '4 --untimed', 'rig.telegraf': '94 --untimed',
+          'twin.telegraf': '7 --untimed', 'twin.subscription': '8 --untimed --without redundancy',
+          'night.oncall': '100', 'night.restarts': '101 --without oncall'}
 QUIET_FILES = ('scenarios',)  # They use only the build without sanitizers.
 
 
@@ -135,7 +136,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                                    '--timeout-multiplier 8',
                  'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"'}
     waiting = {'unit': f'KAP_SOAK=1 {unit_tests(b)}',
-               'golden': f'scripts/run-golden {b.release}',
+               'golden': f'KAP_SOAK=1 scripts/run-golden {b.release}',
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
                **{f'stalls.{copies}': f'{PYTHON} tests/soak/stalls.py {b.release} {seed} {copies}' for copies in range(3)},
                'kills': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',

@@ -4,7 +4,7 @@ from collections import defaultdict
 from typing import NamedTuple
 
 from members import Member
-from verdict import Verdict
+from verdict import UNTIMED_REPORT, Verdict
 
 from .feeds import Feed, Point
 from .receiver import Arrival, Receiver
@@ -32,7 +32,8 @@ class Facts(NamedTuple):
 class Count:
     """Each point is an event for each handler, and has to arrive there once, in the order of its ID."""
 
-    def __init__(self, facts: Facts) -> None:
+    def __init__(self, facts: Facts, is_timed: bool) -> None:
+        self.report = 0.1 if is_timed else UNTIMED_REPORT
         self.endpoint, self.feed, self.splits, self.outages = facts.endpoint, facts.feed, facts.splits, facts.outages
         self.merges = [end for _, end in facts.splits] + facts.returns
         newest = self.feed.newest
@@ -65,9 +66,9 @@ class Count:
         """How often an event may come: again if its sender was struck before it can have told the others, or no member was
         left then, and once from each side while members are parted, the newest once more when they meet."""
         first, outages = arrivals[0], [begin for begin, _ in self.outages]
-        struck = sum(any(a.time - 1 < t < a.answered + 0.1 for t in self.members[a.sender].strikes + outages) or self.left_late(a)
+        struck = sum(any(a.time - 1 < t < a.answered + self.report for t in self.members[a.sender].strikes + outages) or self.left_late(a)
                      for a in arrivals[:2])
-        parted = any(begin - 0.2 < first.time < end + 1 for begin, end in self.splits)
+        parted = any(begin - 0.1 - self.report < first.time < end + 1 for begin, end in self.splits)
         after = self.feed.offered.get(Point(first.id, first.seq + 1), math.inf)
         renewed = any(first.time < end + REDIAL and end < arrivals[-1].time and after > max(end, first.time) - 1 for end in self.merges)
         return 1 + struck + parted + renewed
@@ -100,7 +101,7 @@ class Count:
 
 
 def judge(scenario: Scenario, facts: Facts, verdict: Verdict) -> None:
-    count, watch, limits = Count(facts), facts.watch, scenario.limits
+    count, watch, limits = Count(facts, verdict.is_timed), facts.watch, scenario.limits
     # Telegraf and the clients of a balancer keep points until they are accepted. With subscriptions a member may miss some.
     windows = miscounted(facts.members, facts.windows, facts.feed) if scenario.feed != 'subscription' else []
     for kind, found, describe in (('lost', count.lost, count.story),
@@ -112,7 +113,7 @@ def judge(scenario: Scenario, facts: Facts, verdict: Verdict) -> None:
         if found:
             verdict.find(kind, f'{len(found)} times, such as {describe(found[0])}')
     if count.pause > limits.pause + facts.late:
-        verdict.find('pause', f'{count.pause:.1f} s, and {limits.pause:.0f} s are allowed: {count.story(count.slowest)}')
+        verdict.find_delay('pause', f'{count.pause:.1f} s, and {limits.pause:.0f} s are allowed: {count.story(count.slowest)}')
     if limits.bytes_per_id and facts.bytes_per_id > limits.bytes_per_id:
         verdict.find('memory', f'{facts.bytes_per_id} bytes for an event ID, and {limits.bytes_per_id} are allowed')
     elif limits.bytes_per_id:

@@ -214,12 +214,14 @@ class Both(Stage):
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument('--untimed', action='store_true', help='for a busy machine: a delay does not fail the case')
     parser.epilog = 'The case "plain" has three members and no fault. These options replace what a case has: see cases.py.'
     for field in fields(Case):
         parser.add_argument(f'--{field.name}', type=field.type)
 
 
 def play(options: argparse.Namespace, name: str, without: set[str], folder: Path, verdict: Verdict) -> None:
+    verdict.is_timed = not options.untimed
     given = {field.name: getattr(options, field.name) for field in fields(Case) if getattr(options, field.name) is not None}
     case = replace(Case() if name == 'plain' else random_case(int(name), without), **given)
     verdict.notes.append(f'plain {case}')
