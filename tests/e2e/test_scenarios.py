@@ -231,7 +231,6 @@ class Scenarios(Hosts):
         self.sinks['h1'].delay = 0
         self.stays('s9', 1)
 
-    @soak_only
     def test_10_the_answer_is_lost(self):
         self.sinks['h1'].lose_answers = 1
         self.event('s10')
