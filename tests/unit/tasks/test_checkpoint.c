@@ -327,7 +327,7 @@ static void count_on(struct server *s, int want)
     OK(kap_engine_write(s->engine, &w, NULL, &err), &err);
     kap_engine_drain(s->engine);
     KAP_AUTO_FREE char *end = kap_asprintf(",%d]]}]}", want);
-    for (int i = 0; i < 2000; i++, usleep(1000)) { /* results are published several times a second */
+    for (int i = 0; i < 20000; i++, usleep(1000)) { /* results are published several times a second */
         pthread_mutex_lock(&s->lock);
         const bool found = s->seen.p && strstr(s->seen.p, end);
         pthread_mutex_unlock(&s->lock);

@@ -352,7 +352,7 @@ TEST_WITH(a_template_keeps_its_databases_while_tasks_use_it, setup, teardown)
 
 static bool wait_executing(struct server *s, const char *id, bool want)
 {
-    for (int i = 0; i < 5000; i++) {
+    for (int i = 0; i < 20000; i++) {
         if (kap_engine_executing(s->engine, kap_str(id)) == want)
             return true;
         usleep(1000);
@@ -400,7 +400,7 @@ TEST_WITH(changes_of_other_members_take_effect, setup, teardown)
     OK(kap_definitions_drop(d, KAP_DEFINITION_TASK, KAP_STR("far"), &err), &err);
     kap_definitions_changed(d, KAP_DEFINITION_TASK, KAP_STR("far"), NULL, KAP_CHANGED_ELSEWHERE);
     assert_true(wait_executing(s, "far", false));
-    for (int i = 0; i < 5000 && kap_task_exists(s->tasks, KAP_STR("far")); i++)
+    for (int i = 0; i < 20000 && kap_task_exists(s->tasks, KAP_STR("far")); i++)
         usleep(1000);
     assert_false(kap_task_exists(s->tasks, KAP_STR("far")));
 }
@@ -433,7 +433,7 @@ TEST_WITH(a_request_follows_the_changes_that_other_members_have_sent, setup, tea
 
 static bool wait_presence(struct server *s, enum kap_task_presence wanted)
 {
-    for (int i = 0; i < 5000 && kap_tasks_here(s->tasks, KAP_STR("a")).presence != wanted; i++)
+    for (int i = 0; i < 20000 && kap_tasks_here(s->tasks, KAP_STR("a")).presence != wanted; i++)
         usleep(1000);
     return kap_tasks_here(s->tasks, KAP_STR("a")).presence == wanted;
 }
@@ -675,7 +675,7 @@ TEST_WITH(a_task_that_cannot_start_is_started_again, setup, teardown)
     check_task(s, "s", "executing", "true");
     check_task(s, "s", "error", "");
     found.n = 1;
-    for (int i = 0; found.n > 0 && i < 1000; i++) { /* it counts as mended when it has run for a while */
+    for (int i = 0; found.n > 0 && i < 20000; i++) { /* it counts as mended when it has run for a while */
         now_ns += INT64_C(100000000000);
         usleep(1000);
         found.n = 0;

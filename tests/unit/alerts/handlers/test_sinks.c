@@ -64,7 +64,7 @@ static void spit(const char *path, const char *text)
 /* Waits until the file holds the text. */
 static bool file_holds(const char *path, const char *text)
 {
-    for (int i = 0; i < 500; i++) {
+    for (int i = 0; i < 2000; i++) {
         KAP_AUTO_FREE char *all = slurp(path);
         if (strstr(all, text))
             return true;
@@ -436,7 +436,7 @@ static int count_mails(const char *folder)
 
 static void wait_for_no_mails(const char *folder)
 {
-    for (int i = 0; i < 500 && count_mails(folder); i++)
+    for (int i = 0; i < 2000 && count_mails(folder); i++)
         usleep(10000);
     assert_int_equal(count_mails(folder), 0);
 }

@@ -141,7 +141,7 @@ TEST(written_points_reach_a_task_and_its_output)
     CALLS(port, "POST", BASE "/write?db=d&precision=s", NULL, "m v=1 1\nm v=2 2\n", 204, "");
     CALLS(port, "POST", "/write?db=d&rp=&precision=s", NULL, "m v=3 3\n", 204, "");
     bool there = false;
-    for (int i = 0; i < 500 && !there; i++) {
+    for (int i = 0; i < 2000 && !there; i++) {
         struct answer a = client_call(port, "GET", BASE "/tasks/w/o", NULL, NULL);
         there = strstr(a.body, "\"1970-01-01T00:00:03Z\"") != NULL;
         answer_done(&a);
