@@ -140,6 +140,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
                **{f'stalls.{copies}': f'{PYTHON} tests/soak/stalls.py {b.release} {seed} {copies}' for copies in range(3)},
                'kills': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
+               'clients': f'{PYTHON} tests/soak/clients.py {b.release}',
                'kubernetes': f'{PYTHON} tests/soak/kubernetes.py'}
     alone = {'escalations': f'bench/escalations {b.release}',
              'million': f'{PYTHON} tests/soak/million.py {b.release}',

@@ -19,7 +19,7 @@ import urllib.parse
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SERVERS, Member, free_ports, requires, wait_for  # noqa: E402
+from cluster import SERVERS, Member, Sink, free_ports, requires, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 LABELS = {'alertname': 'DiskFull', 'severity': 'page', 'id': '7', 'host': 'web1', 'kapacitor': 'a "b"\\c'}
@@ -45,13 +45,14 @@ class Alertmanager(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix='kap-alertmanager-')))
         (port,) = free_ports(1)
-        (cls.folder / 'alertmanager.yml').write_text('route: {receiver: none}\nreceivers: [{name: none}]\n')
+        (cls.folder / 'alertmanager.yml').write_text('global: {resolve_timeout: 5h}\nroute: {receiver: none}\nreceivers: [{name: none}]\n')
         with open(cls.folder / 'alertmanager.log', 'wb') as log:
             server = subprocess.Popen(['prometheus-alertmanager', f'--config.file={cls.folder}/alertmanager.yml', '--cluster.listen-address=',
                                        f'--storage.path={cls.folder}/am', f'--web.listen-address=127.0.0.1:{port}'], stdout=log, stderr=log)
         cls.addClassCleanup(server.wait)
         cls.addClassCleanup(server.terminate)
-        cls.member = Member(BUILD, cls.folder, 'kapacitor', f'[alertmanager]\n  enabled = true\n  url = "http://127.0.0.1:{port}"\n').start()
+        cls.member = Member(BUILD, cls.folder, 'kapacitor', f'[alertmanager]\n  enabled = true\n  url = "http://127.0.0.1:{port}"\n'
+                            '[alert]\n  resolve-timeout = "5h"\n').start()
         cls.addClassCleanup(cls.member.stop)
         cls.both = f'http://127.0.0.1:{port}', cls.member.url
         wait_for('Alertmanager answers', lambda: cls.ask(cls.both[0], '/api/v2/status')[0] == 200, 30)
@@ -155,6 +156,28 @@ class Alertmanager(unittest.TestCase):
         for v, severities in ((10, ['critical']), (6, ['warning']), (0, [])):
             self.member.write(f'cpu,host=a v={v}', 'd')
             wait_for(f'{severities} fires', lambda s=severities: firing() == s)
+
+    def test_the_handler_of_each_task_ends_only_its_own_severities_after_a_restart(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        member = Member(BUILD, self.folder, 'restarted', f'[alertmanager]\n  enabled = true\n  url = "{sink.url}"\n').start()
+        self.addCleanup(member.stop)
+        for task in 'ab':
+            member.post('/tasks', {'id': task, 'status': 'enabled', 'dbrps': [{'db': task, 'rp': 'autogen'}], 'script': """stream|from()
+                |alert().id('same').warn(lambda: "v" > 5).crit(lambda: "v" > 9).alertmanager()"""})
+
+        def send(task, value):
+            """The severities of the request, and whether they fire."""
+            before = len(sink.all())
+            wait_for('the task runs', lambda: task in member.running())
+            member.write(f'cpu v={value}', task)
+            request, = wait_for('the request', lambda: sink.all()[before:])
+            return {alert['labels']['severity']: alert['endsAt'] > at(3600) for alert in request.event}
+        self.assertEqual([send('a', 6), send('b', 10)], [{'warning': True}, {'critical': True}])
+        member.stop()
+        member.start()
+        self.assertEqual([send('a', 10), send('a', 0), send('b', 0)],
+                         [{'warning': False, 'critical': True}, {'critical': False}, {'critical': False}])
 
     def test_silences(self):
         def known(answer):

@@ -4,13 +4,10 @@ a cluster of three.
 
 usage: test_doors.py DEBUG_BUILD [RELEASE_BUILD]
 """
-import fcntl
 import gzip
 import json
-import os
 import pathlib
 import re
-import shutil
 import struct
 import subprocess
 import sys
@@ -25,32 +22,6 @@ from cluster import SERVERS, Cluster, Sink, free_ports, wait_for  # noqa: E402
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 LAST = '''stream|from().measurement('{0}').groupBy(*)|httpOut('last')'''
 
-# The client as its documentation shows it: https://github.com/influxdata/influxdb-client-js/blob/master/examples/write.mjs
-CLIENT = '''const {InfluxDB, Point} = require('@influxdata/influxdb-client')
-const [url, token] = process.argv.slice(1)
-const writeApi = new InfluxDB({url, token}).getWriteApi('any', 'npm/week', 'ms', {gzipThreshold: 1, maxRetries: 0})
-writeApi.useDefaultTags({site: 'north, 1=a'})
-const at = new Date('2020-09-13T12:26:41Z')
-writeApi.writePoint(new Point('room').tag('name', 'a b').floatField('t', 21.5).intField('n', 3).stringField('s', 'x "y" z')
-  .booleanField('ok', true).timestamp(at))
-writeApi.close().then(() => console.log('written'), (e) => { console.error(e); process.exit(1) })
-'''
-
-
-def modules():
-    """The clients of package.json, installed into the build folder."""
-    folder, source = BUILD / 'npm', pathlib.Path(__file__).resolve().parent
-    folder.mkdir(exist_ok=True)
-    with open(source / 'package-lock.json') as file:  # tests run side by side: one installs, the others wait
-        fcntl.flock(file, fcntl.LOCK_EX)
-        lock = file.read()
-        if not (folder / 'installed').exists() or (folder / 'installed').read_text() != lock:
-            for name in ('package.json', 'package-lock.json'):
-                shutil.copy(source / name, folder)
-            subprocess.run(['npm', 'ci', '--no-audit', '--no-fund'], cwd=folder, check=True, capture_output=True, timeout=120)
-            (folder / 'installed').write_text(lock)
-    return folder / 'node_modules'
-
 
 class Doors(unittest.TestCase):
     @classmethod
@@ -61,7 +32,7 @@ class Doors(unittest.TestCase):
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
         cls.folder, cls.members = cls.cluster.folder, cls.cluster.members
         cls.cluster.start().join()
-        for db in ('two', 'three', 'npm', 'prometheus', 'load'):    # then any member may be written to
+        for db in ('two', 'three', 'prometheus', 'load'):    # then any member may be written to
             cls.members[0].client('kapacitor-ctl', 'forwarding', 'on', db)
         cls.define('load', 'load', 'autogen', """stream|from().measurement('m').groupBy('host')|alert()
             .id('{{ index .Tags "host" }}').message('{{ .ID }} is {{ .Level }}').crit(lambda: "v" > 5).topic('t').log('%s/log')""" % cls.folder)
@@ -123,13 +94,6 @@ class Doors(unittest.TestCase):
         self.assertEqual(self.write(a, '/api/v2/write?org=o', b'm v=1')[0], 400)
         self.assertEqual(self.write(a, path + 'h', b'm v=1')[0], 400)
         self.assertEqual(self.write(a, path, b'm v=1', {'Content-Encoding': 'zstd'})[0], 415)
-
-    def test_the_client_of_influxdb_2(self):
-        self.define('npm', 'npm', 'week', LAST.format('room'))
-        done = subprocess.run(['node', '-e', CLIENT, self.members[1].url, 'user:password'], capture_output=True, text=True,
-                              timeout=30, env=os.environ | {'NODE_PATH': str(modules())})
-        self.assertEqual((done.returncode, done.stdout, done.stderr), (0, 'written\n', ''))
-        self.seen_by_all('npm', time='2020-09-13T12:26:41Z', site='north, 1=a', name='a b', t=21.5, n=3, s='x "y" z', ok=True)
 
     def test_influxdb_3(self):
         self.define('three', 'three', 'autogen', LAST.format('m'))

@@ -34,6 +34,15 @@ class Install(unittest.TestCase):
         run(ROOT / 'scripts/install-files', BUILD, env=os.environ | {'PREFIX': '/usr', 'DESTDIR': str(cls.root)})
         cls.docs = cls.root / 'usr/share/doc/kapacitor'
 
+    def test_the_unit_spares_children_and_the_manual_lifts_each_limit_that_stops_sudo(self):
+        unit, drop_in = (dict(re.findall(r'(?m)^(\w+)=(.*)', path.read_text()))
+                         for path in (self.root / 'lib/systemd/system/kapacitor.service', self.docs / 'docs/operation/server.md'))
+        self.assertEqual((unit['KillMode'], unit['OOMPolicy']), ('mixed', 'continue'))
+        stop_sudo = """NoNewPrivileges DynamicUser LockPersonality MemoryDenyWriteExecute PrivateDevices ProtectClock ProtectHostname
+            ProtectKernelLogs ProtectKernelModules ProtectKernelTunables RestrictAddressFamilies RestrictNamespaces RestrictRealtime
+            RestrictSUIDSGID SystemCallArchitectures SystemCallFilter SystemCallLog""".split()  # systemd.exec(5), version 252
+        self.assertEqual([key for key in stop_sudo if (unit | drop_in).get(key, '') not in ('', 'no')], [])
+
     def test_links_lead_somewhere(self):
         pages = [p for p in self.docs.rglob('*.md') if 'parts' not in p.parts]
         self.assertGreater(len(pages), 30)

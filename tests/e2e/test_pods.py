@@ -21,10 +21,10 @@ import unittest
 import yaml
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import npm  # noqa: E402
 from cluster import ROOT, Failed, Sink, requires, soak_only, wait_for  # noqa: E402
 from netns import NET, Net, sh  # noqa: E402
 from network import enter_host  # noqa: E402
-from test_doors import modules  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 NAMESPACE = 'monitoring'
@@ -204,7 +204,7 @@ class Fields(unittest.TestCase):
         lines = [f"import type {{ {kind} }} from 'kubernetes-types/{module}'" for kind, module in types.items()]
         for i, document in enumerate(yaml.safe_load_all((ROOT / 'etc/kubernetes.yaml').read_text())):
             lines.append(f'export const d{i}: {document["kind"]} = {json.dumps(document)}')
-        source = modules().parent / 'kubernetes.ts'
+        source = npm.install(ROOT / 'tests/e2e', BUILD / 'npm').parent / 'kubernetes.ts'
         source.write_text('\n'.join(lines))
         subprocess.run(['node', ROOT / 'web/build.mjs', '--install', '--all'], check=True)
         done = subprocess.run([ROOT / 'web/node_modules/.bin/tsc', '--noEmit', '--strict', '--skipLibCheck', '--module', 'esnext',

@@ -8,6 +8,7 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/notify/httppost.h"
 #include "base/clock.h"
+#include "base/stopping.h"
 #include "base/yaml.h"
 #include "test.h"
 
@@ -1240,6 +1241,15 @@ static void ends_at_a_stop(struct made *m, const char *why)
         fail_msg("%s: %s", m->t->kind, err.msg);
     kap_event_unref(ev);
     kap_arena_free(m->a);
+}
+
+TEST(an_overdue_stop_kills_a_program_and_keeps_its_event)
+{
+    struct made m;
+    make(&m, &kap_handler_exec, "{prog: /bin/sleep, args: ['50']}");
+    atomic_store(&kap_stop_overdue, true);
+    ends_at_a_stop(&m, "the server is stopping");
+    atomic_store(&kap_stop_overdue, false);
 }
 
 /* The host drops packets: the queue of its socket is full. The error tells a stop from the time limit. */
