@@ -716,7 +716,7 @@ paths:
       operationId: showInputSchema
       tags: [tasks]
       summary: List what the input log of this member has.
-      description: Databases, retention policies and measurements, each sorted by name. The parameters narrow the list. A member that may get only some measurements returns the list of one that gets all.
+      description: Databases, retention policies and measurements, each sorted by name. The parameters narrow the list.
       parameters:
       - {name: db, in: query, schema: {type: string}}
       - {name: rp, in: query, schema: {type: string}}
