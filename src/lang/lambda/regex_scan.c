@@ -1,9 +1,13 @@
 /* The tokens of a regular expression, and the subset of patterns that PCRE2 may match in place of RE2. */
 #include "lang/lambda/regex_scan.h"
 #include "base/mem.h"
+#include "lang/lambda/linear.h"
 #include <ctype.h>
+#include <unicode/uset.h>
+#include <unicode/ustring.h>
 
 #define MAX_DEPTH 50
+#define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_"
 
 struct scan {
     const char *p, *end;
@@ -54,20 +58,45 @@ static struct kap_str take_token(struct scan *s)
     return kap_strn(p, n);
 }
 
+/* Writes the ranges of a Unicode class whose name ICU knows and RE2 does not, such as \p{greek}, \p{Grek} or \p{Cn}. */
+static bool spell_out_class(struct kap_str token, bool in_class, struct kap_buf *out)
+{
+    const bool has_braces = token.n > 4 && token.p[token.n - 1] == '}', has_caret = has_braces && token.p[3] == '^';
+    const size_t from = 2U + has_braces + has_caret, n = token.n - from - has_braces;
+    UChar name[64];
+    const char *part;
+    struct kap_linear *trial = kap_linear_new(token.p, token.n);
+    const bool is_known = !kap_linear_get_error(trial, &part);
+    kap_linear_free(trial);
+    if (is_known || n > KAP_COUNT(name) || strspn(token.p + from, NAME_CHARACTERS) < n)
+        return false;
+    UErrorCode status = U_ZERO_ERROR;
+    USet *set = uset_openEmpty();
+    u_charsToUChars(token.p + from, name, (int32_t)n);
+    uset_applyPropertyAlias(set, n <= 2 ? u"gc" : u"sc", 2, name, (int32_t)n, &status);
+    if ((token.p[1] == 'P') != has_caret)
+        uset_complement(set);
+    const int32_t nranges = U_SUCCESS(status) ? uset_getItemCount(set) : 0;
+    for (int32_t i = 0, first, last; i < nranges; i++) {
+        uset_getItem(set, i, &first, &last, NULL, 0, &status);
+        kap_buf_addf(out, "%s\\x{%x}-\\x{%x}%s", in_class || i > 0 ? "" : "[", (unsigned)first, (unsigned)last,
+                     in_class || i + 1 < nranges ? "" : "]");
+    }
+    uset_close(set);
+    return nranges > 0;
+}
+
 bool kap_regex_spell_for_re2(struct kap_str pattern, struct kap_buf *out)
 {
     for (struct scan s = { .p = pattern.p, .end = pattern.p + pattern.n }; s.p < s.end;) {
         const struct kap_str t = take_token(&s);
         if (kap_str_is(t, "\\C"))
             return false;
-        kap_buf_add(out, t);
+        if (t.p[0] != '\\' || !is_one_of(t.p[1], "pP") || !spell_out_class(t, s.in_class, out))
+            kap_buf_add(out, t);
         if (!s.in_class && strncmp(t.p, "(?<", 3) == 0 && !is_one_of(t.p[3], "=!")) {
             kap_buf_adds(out, "?P");
             s.p++;
-        } else if (t.p[0] == '\\' && is_one_of(t.p[1], "pP") && !memmem(t.p, t.n, "SignWriting", 11)) {
-            unsigned char *copy = (unsigned char *)out->p + out->n - t.n;
-            for (size_t i = 2; i < t.n; i++)
-                copy[i] = (unsigned char)(i > 2 && isalpha(copy[i - 1]) ? tolower(copy[i]) : toupper(copy[i]));
         }
     }
     return true;

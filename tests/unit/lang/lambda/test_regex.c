@@ -63,6 +63,8 @@ TEST(test_match)
         { "\\v", "\n", false },
         { "\\Q\\C(?<\\E\\\\C", "\\C(?<\\C", true },
         { "[][:digit:](?<]", "P", false },
+        { "^\\p{Grek}[\\P{Grek}]\\p{^Cn}\\p{Lc}$", "αa1b", true },
+        { "\\P{^Grek}|\\p{Cn}", "a1", false },
         { "\\p{greek}[\\p{LU}]\\pl", "αAb", true },
         { "^\\pL{1,100}$", "zażółć", true }, /* more than the first budget of memory */
         { "(ab|a)c*b", "ab", true },
