@@ -12,7 +12,7 @@ PROBES = {
     'tap devices': 'scripts/isolate ip tuntap add mode tap',
     'other users': 'scripts/isolate setpriv --reuid 65534 --regid 65534 --clear-groups true',  # for an ordinary user by /etc/subuid
     'LLVM 14': 'clang-format-14 --version && clang-tidy-14 --version',
-    'the compiler of the instruction counts': 'bench/check --compiler',
+    'the reference toolchain': 'bench/check --compiler',  # of Debian 12, with which instructions and memory were counted
 }
 
 

@@ -17,7 +17,7 @@ SECONDS_PER_TEST = 10  # the estimate for a step that DURATIONS does not have
 CORES = len(os.sched_getaffinity(0))
 PYTHON = sys.executable
 STRICT = os.environ.get('STRICT', '') not in ('', '0')  # as in CI
-RELEASE, PROGRAMS, DEBUG = 'build/programs', 'build/test-programs', 'build/sanitizers'
+RELEASE, DEBUG = 'build/programs', 'build/sanitizers'
 NETWORKS = ('namespaces', 'virtual networks')
 SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30, 'tasks': 30}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
@@ -51,9 +51,9 @@ class Builds(NamedTuple):
     release: str
 
 
-def release_builds(b: Builds) -> list[Step]:
-    return [Step(RELEASE, Load.COMPUTES, f'scripts/compile {b.release} programs', slots=CORES),
-            Step(PROGRAMS, Load.COMPUTES, f'scripts/compile {b.release} for-check', (RELEASE,), slots=CORES)]
+def make_release_step(b: Builds) -> Step:
+    """One step for the server and the test programs: a second run of ninja could link the server again while tests run it."""
+    return Step(RELEASE, Load.COMPUTES, f'scripts/compile {b.release} for-check', slots=CORES)
 
 
 def list_linters(b: Builds) -> list[Step]:
@@ -80,7 +80,7 @@ def end_to_end(b: Builds, variables: str, of_file: dict[str, str], sanitizes_all
         load = Load.QUIET if file in QUIET_FILES else Load.WAITS
         first = b.debug if load is Load.WAITS and (sanitizes_all or part is first_parts[file]) else b.release
         second = b.release if part['release'] else first
-        needs = tuple(name for name, build in ((DEBUG, b.debug), (PROGRAMS, b.release)) if build in (first, second))
+        needs = tuple(name for name, build in ((DEBUG, b.debug), (RELEASE, b.release)) if build in (first, second))
         command = [variables, of_file.get(file), 'scripts/isolate' * ('namespaces' in part['features']),
                    f'{PYTHON} tests/e2e/parts.py run {first} {second} {part["name"]}']
         steps.append(Step(f'e2e/{part["name"]}', load, ' '.join(filter(None, command)), needs, features=tuple(part['features'])))
@@ -107,14 +107,14 @@ def check(b: Builds, seed: int) -> list[Step]:
                   'determinism': f'{b.release}/bench/determinism',
                   'lanes': f'{b.release}/bench/lanes',
                   'churn': f'{b.release}/tests/soak/soak_churn 100000'}
-    return [*release_builds(b),
+    return [make_release_step(b),
             Step(DEBUG, Load.COMPUTES, f'scripts/compile {b.debug}', slots=CORES),
             *list_linters(b),
             *(step._replace(needs=(DEBUG,)) for step in quick(b, seed)),
             Step('checks', Load.COMPUTES, f'{PYTHON} tests/test_checks.py'),
-            Step('instructions', Load.COMPUTES, f'bench/check {b.release}', (PROGRAMS,), features=('the compiler of the instruction counts',)),
+            Step('instructions', Load.COMPUTES, f'bench/check {b.release}', (RELEASE,), features=('the reference toolchain',)),
             Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving', (DEBUG,)),
-            *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in optimised.items()),
+            *(Step(name, Load.COMPUTES, command, (RELEASE,)) for name, command in optimised.items()),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} 1 --seconds 20', (DEBUG,), slots=2, features=NETWORKS),
             *(Step(f'judges/{name}', Load.QUIET, f'{JUDGE} {name.split(".")[0]} {b.release} {case}', (RELEASE,),
                    features=NETWORKS + ('tap devices',) * name.startswith('twin'))
@@ -150,9 +150,9 @@ def soak(b: Builds, seed: int) -> list[Step]:
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',
               # A task changes while it moves, and beside a broken connection; a batch task continues without a state.
               'twin.failed': '26210008 26210009 26210029'}
-    return [*release_builds(b),
+    return [make_release_step(b),
             Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
-            *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in computing.items()),
+            *(Step(name, Load.COMPUTES, command, (RELEASE,)) for name, command in computing.items()),
             *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
             *end_to_end(b, 'KAP_SOAK=1', long_forms, sanitizes_all=True),
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),

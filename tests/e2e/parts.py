@@ -99,7 +99,7 @@ def run_part(debug: str, release: str, name: str) -> None:
 
     file = str(HERE / f'test_{stem}.py')
     sys.argv = [file, debug, release]
-    unittest.main = main
+    setattr(unittest, 'main', main)
     cluster.Cluster.ends_by_kill = not cluster.SOAK
     runpy.run_path(file, run_name='__main__')
 

@@ -218,7 +218,8 @@ class Alertmanager(unittest.TestCase):
         def amtool(url, *args):
             done = subprocess.run(['amtool', f'--alertmanager.url={url}', '--no-version-check', *args], capture_output=True, text=True, timeout=30,
                                   env={'HOME': str(self.folder), 'PATH': f'{SERVERS}/usr/bin:/usr/bin:/bin'})
-            return done.returncode, re.sub(r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\d[ T]\d\d:\d\d:[\d.]+', '', done.stdout + done.stderr)
+            said = (done.stdout + done.stderr).replace('invalid silence', 'silence invalid')  # the words of 0.28, and those of 0.25
+            return done.returncode, re.sub(r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\d[ T]\d\d:\d\d:[\d.]+', '', said)
 
         def same(*args):
             theirs, ours = (amtool(url, *args) for url in self.both)

@@ -13,7 +13,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Member, soak_only, wait_for  # noqa: E402
+from cluster import Member, requires, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 and sys.argv[2] else None
 MIB = 1 << 20
@@ -63,6 +63,13 @@ class Idle(unittest.TestCase):
         print('start and stop: %.1f million instructions' % (counted / 1e6))
         self.assertLess(counted, START_INSTRUCTIONS)
 
+    @requires('the reference toolchain')
+    def test_resident_memory(self):
+        """Most of it is the code of libraries, whose size depends on the distribution."""
+        self.member.start()
+        time.sleep(5)
+        self.assertLess(memory(self.member.process.pid)[1], RESIDENT_BYTES)
+
     def test_memory_and_processor(self):
         self.member.start()
         pid = self.member.process.pid
@@ -74,7 +81,6 @@ class Idle(unittest.TestCase):
         print('anonymous %.1f MiB, resident %.1f MiB, %.2f %% of a processor' %
               (anonymous / MIB, resident / MIB, share * 100))
         self.assertLess(anonymous, ANONYMOUS_BYTES)
-        self.assertLess(resident, RESIDENT_BYTES)
         self.assertLess(share, IDLE_SHARE)
 
 
