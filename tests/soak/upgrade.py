@@ -21,6 +21,7 @@ from cluster import Cluster, Failed, Sink, duplicates, wait_for, wait_settled  #
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PROTOCOL_1 = 'a56c9abb'  # a commit of Kapacitor 0.1.0
 RELEASE_2 = '1e1b6e5e'  # 0.2.0
+RELEASE_3 = '8a8d5806'  # 0.3.0
 SUM = '''dbrp "d"."r"
 stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')'''
 SCRIPT = '''dbrp "d"."r"
@@ -177,6 +178,10 @@ class Upgrade(unittest.TestCase):
 
     def test_member_by_member(self):
         self.begin(RELEASE_2)
+        self.replace_members()
+
+    def test_member_by_member_from_release_3(self):
+        self.begin(RELEASE_3)
         self.replace_members()
 
     def test_protocol_1_is_stopped_as_a_whole(self):
