@@ -34,7 +34,8 @@ function install() {
   }
   console.log(`== Installing the console's packages from npm${all ? ', with those for tests' : ''}`)
   const omit = all ? [] : ['--omit=dev']
-  execFileSync('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error', ...omit], { cwd: here, stdio: ['ignore', 'ignore', 'inherit'] })
+  const quiet = ['--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error']
+  execFileSync('npm', ['ci', ...quiet, ...omit], { cwd: here, stdio: ['ignore', 'ignore', 'inherit'] })
   writeFileSync(file('node_modules/.installed'), `${digest(readFileSync(file('package-lock.json')), 'hex')} ${all ? 'all' : 'build'}`)
 }
 

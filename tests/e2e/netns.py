@@ -1,4 +1,4 @@
-"""Members on machines of their own (network.py), with their data on a small disk. Needs root."""
+"""Members on machines of their own (network.py), with their data on a small disk."""
 import os
 import pathlib
 import shutil

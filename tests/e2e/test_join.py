@@ -2,7 +2,7 @@
 """Clusters by configuration: [cluster] join with real processes, and what `kapacitor-ctl status` says of servers that are not
 one cluster.
 
-usage: test_join.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
+usage: test_join.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import pathlib
 import shutil

@@ -3,7 +3,7 @@
 `member list`. Names resolve through a hosts file that only processes inside the namespace see; as on a new
 Debian machine, a host's own name is 127.0.1.1 there.
 
-usage: test_namespaces.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
+usage: test_namespaces.py DEBUG_BUILD [RELEASE_BUILD]      (in scripts/isolate)
 """
 import json
 import os

@@ -2,7 +2,7 @@
 """etc/kubernetes.yaml without Kubernetes: each pod is a network namespace, in which its container's command runs with the
 environment, the user, the volumes and the probes of the manifest. Pods get a new IP address whenever they start.
 
-usage: test_pods.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
+usage: test_pods.py DEBUG_BUILD [RELEASE_BUILD]      (in scripts/isolate)
 """
 import base64
 import contextlib

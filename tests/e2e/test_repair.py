@@ -2,7 +2,7 @@
 """Types through repair.md, backup.md and upgrade.md of docs/operation: every command as it stands there, on hosts of their own in network
 namespaces. Only the example's ID is replaced by that of the member that is meant, and systemctl starts and stops the server directly.
 
-usage: test_repair.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
+usage: test_repair.py DEBUG_BUILD [RELEASE_BUILD]      (in scripts/isolate)
 """
 import os
 import pathlib

@@ -4,7 +4,7 @@ and C in the order in which they deliver, D and E the others). The numbers are t
 simulator goes through in full; here the network, the processes, the disks and the endpoint are real. Faults that need not
 strike at a certain moment of a delivery, such as restarts, pauses and full disks, are played by tests/judges/rig.
 
-usage: test_scenarios.py DEBUG_BUILD [RELEASE_BUILD]     (needs root)
+usage: test_scenarios.py DEBUG_BUILD [RELEASE_BUILD]     (in scripts/isolate)
 environment: KAP_SOAK=1 runs the slow ones as well
 """
 import os

@@ -2,7 +2,7 @@
 """Follows the tutorials of docs/start as a reader does: saves each file, types each command into one shell, and compares the output with
 the page. Only the folder is another one. The shell has a network of its own, so the default ports are free.
 
-usage: test_tutorials.py DEBUG_BUILD     (needs root)
+usage: test_tutorials.py DEBUG_BUILD     (in scripts/isolate)
 """
 import os
 import pathlib

@@ -62,7 +62,9 @@ static const struct kap_prop config_props[] = {
     KAP_CONFIG(BOOL, enabled, "enabled", "Use this broker."),
     KAP_CONFIG(STRING, name, "name", "Name of the broker in scripts."),
     KAP_CONFIG(BOOL, is_default, "default", "Use it where a script names none."),
-    KAP_CONFIG(STRING, url, "url", "URL: tcp://host:1883, ssl://host:8883, ws://host/path or wss://host/path."),
+    KAP_CONFIG(
+        STRING, url, "url",
+        "URL: tcp://host:1883, ssl://host:8883, ws://host/path or wss://host/path. A login in it is percent-encoded."),
     KAP_CONFIG(STRING, client_id, "client-id",
                "Client ID. Default: a random one. In a cluster each member appends a suffix."),
     KAP_CONFIG(STRING, username, "username", "User name."),
