@@ -124,7 +124,7 @@ class Upgrade(unittest.TestCase):
         wait_for('the end', lambda: all(sink.all()[-1].event['level'] == 'OK' for sink in people.values()))
         self.assertEqual([[d.event['level'] for d in sink.all()] for sink in people.values()], [['CRITICAL', 'OK']] * 3)
 
-    def replace_members(self):
+    def replace_members(self, same_protocol=False):
         """Data flow all the time. An upgraded member waits for the others, and says so."""
         members, done = self.cluster.members, threading.Event()
         lines = []
@@ -159,7 +159,9 @@ class Upgrade(unittest.TestCase):
             self.assertEqual(member.stop(), 0)
             member.build = BUILD
             member.start(wait=False)
-            if member is not members[-1]:
+            if same_protocol:
+                self.wait_healthy(member)
+            elif member is not members[-1]:
                 wait_for('it says why it waits', lambda m=member: 'until that one is upgraded' in self.status(m)[1], 30)
                 self.assertEqual(member.request('GET', '/ready')[0], 503)
         self.wait_for_data()
@@ -182,7 +184,7 @@ class Upgrade(unittest.TestCase):
 
     def test_member_by_member_from_release_3(self):
         self.begin(RELEASE_3)
-        self.replace_members()
+        self.replace_members(same_protocol=True)
 
     def test_protocol_1_is_stopped_as_a_whole(self):
         self.begin(PROTOCOL_1)
