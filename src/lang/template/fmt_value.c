@@ -195,7 +195,7 @@ static bool print_number(struct kap_buf *b, const struct fmt_spec *sp, struct ka
 {
     if (v.kind != KAP_T_FLOAT)
         return fmt_integer(b, sp, v.i) || fmt_float(b, sp, (double)v.i);
-    if (sp->verb[0] == 'd' && v.f >= -0x1p63 && v.f < 0x1p63)
+    if (sp->verb[0] == 'd' && v.f >= (double)INT64_MIN && v.f < -(double)INT64_MIN)
         return fmt_integer(b, sp, (int64_t)v.f);
     return fmt_float(b, sp, v.f);
 }
