@@ -19,7 +19,7 @@ static struct server {
     pthread_t thread;
 } of_file = { "default.pem" }, of_folder = { "folder/any name" }, own = { "own.pem" };
 static struct server *const servers[] = { &of_file, &of_folder, &own };
-static char dir[] = "/tmp/kap-authorities-XXXXXX";
+static char dir[TEMP_PATH_BYTES];
 static char why[CURL_ERROR_SIZE];
 
 static void *serve_connection(void *ssl)
@@ -89,7 +89,7 @@ static void start_server(struct server *s)
 static int start_servers(void **state)
 {
     signal(SIGPIPE, SIG_IGN);
-    assert_true(mkdtemp(dir) && chdir(dir) == 0 && mkdir("folder", 0700) == 0);
+    assert_true(mkdtemp(TEMP_PATH(dir, "kap-authorities-XXXXXX")) && chdir(dir) == 0 && mkdir("folder", 0700) == 0);
     setenv("SSL_CERT_FILE", of_file.file, 1);
     setenv("SSL_CERT_DIR", "missing:folder/", 1);
     for (size_t i = 0; i < KAP_COUNT(servers); i++)

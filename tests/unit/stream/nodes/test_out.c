@@ -323,8 +323,8 @@ TEST(sideload_takes_texts_as_they_are_written)
         { "a.json", "{\"x\\\" 1\": [1e3], \"a\": \"NO\", \"b\": \"0100\", \"c\":1.10, \"d\": \"+1555\", \"f\": null, "
                     "\"e\": 1.10}" },
     };
-    char dir[] = "/tmp/kap-test-sideload-XXXXXX";
-    assert_non_null(mkdtemp(dir));
+    char dir[TEMP_PATH_BYTES];
+    assert_non_null(mkdtemp(TEMP_PATH(dir, "kap-test-sideload-XXXXXX")));
     KAP_AUTO_FREE char *script = kap_asprintf(
         "stream|from()|sideload().source('file://%s').order('a.yml', 'a.json').tag('a', '')"
         ".tag('b', '').tag('c', '').field('d', '').field('e', 0.0).tag('f', 'none')|log()",
