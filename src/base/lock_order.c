@@ -122,6 +122,7 @@ static const char *const order[] = {
     "base/pool",
     "base/authorities",
     "base/log_output",
+    "base/problems",
 };
 
 static _Thread_local const struct kap_lock_rank *held[KAP_COUNT(order)];

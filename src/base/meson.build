@@ -37,6 +37,7 @@ sources += files(
     'percent.c',
     'pool.c',
     'power.c',
+    'problems.c',
     'processors.c',
     'quarantine.c',
     'random.c',

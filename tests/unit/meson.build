@@ -72,6 +72,7 @@ unit_tests = {
         'log',
         'loop',
         'number',
+        'problem_list',
         'processors',
         'size',
         'steady',

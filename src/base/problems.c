@@ -1,0 +1,192 @@
+#include "base/problems.h"
+
+#include "base/buf.h"
+#include "base/duration.h"
+#include "base/lock.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+#include <assert.h>
+#include <limits.h>
+#include <stdatomic.h>
+
+enum { NEVER = INT_MAX, VARIES = INT_MAX };
+
+const struct kap_problem_type kap_problem_types[KAP_PROBLEM_KINDS] = {
+#define KIND(constant, name, tag, scope, severity, show, alert, lasts) \
+    { name, tag, KAP_SCOPE_##scope, KAP_SEVERITY_##severity, show, alert, lasts },
+#include "base/problem_kinds.h"
+#undef KIND
+};
+
+struct entry {
+    struct kap_buf text;
+    int64_t since_ns;          /* by the wall clock */
+    int64_t first_ns, last_ns; /* of the raises; monotonic */
+    uint64_t mark;             /* at the last raise */
+    int alert_s;
+};
+
+static kap_mutex lock = KAP_MUTEX("base/problems"); /* Protects all below. `has_any` is also read without it. */
+static struct kap_map *entries[KAP_PROBLEM_KINDS];  /* by subject; NULL while the kind has none */
+static atomic_bool has_any[KAP_PROBLEM_KINDS];
+static uint64_t latest_mark;
+static const struct kap_clock *clock_in_use = &kap_clock_system;
+
+static bool has_expired(enum kap_problem_kind kind, const struct entry *e, int64_t now_ns)
+{
+    return kap_problem_types[kind].lasts_s && now_ns - e->last_ns >= kap_problem_types[kind].lasts_s * KAP_S;
+}
+
+static void remove_entry(enum kap_problem_kind kind, struct kap_str subject)
+{
+    struct entry *e = entries[kind] ? kap_map_del(entries[kind], subject) : NULL;
+    if (!e)
+        return;
+    kap_buf_done(&e->text);
+    kap_free(e);
+    has_any[kind] = kap_map_len(entries[kind]) > 0;
+    if (!has_any[kind])
+        kap_map_free(KAP_STEAL(entries[kind]));
+}
+
+/* Removes the entries that have expired, and those that were last raised before `mark` was taken. */
+static void remove_old_entries(enum kap_problem_kind kind, uint64_t mark, int64_t now_ns)
+{
+    struct kap_str subject;
+    void *v;
+    for (size_t i = 0; entries[kind] && kap_map_next(entries[kind], &i, &subject, &v);)
+        if (((const struct entry *)v)->mark < mark || has_expired(kind, v, now_ns))
+            remove_entry(kind, subject);
+}
+
+static struct entry *find_entry(enum kap_problem_kind kind, struct kap_str subject, int64_t now_ns)
+{
+    struct entry *e = entries[kind] ? kap_map_get(entries[kind], subject) : NULL;
+    if (!e || !has_expired(kind, e, now_ns))
+        return e;
+    remove_entry(kind, subject);
+    return NULL;
+}
+
+/* NULL: the kind has too many. */
+static struct entry *add_entry(enum kap_problem_kind kind, struct kap_str subject, int64_t now_ns)
+{
+    if (!entries[kind])
+        entries[kind] = kap_map_new();
+    if (kap_map_len(entries[kind]) >= KAP_PROBLEMS_OF_KIND_MAX)
+        return NULL;
+    struct entry *e = KAP_NEW(struct entry);
+    e->since_ns = kap_clock_wall(clock_in_use);
+    e->first_ns = now_ns;
+    e->alert_s = kap_problem_types[kind].alert_s;
+    kap_map_put(entries[kind], subject, e);
+    has_any[kind] = true;
+    return e;
+}
+
+void kap_problem_raise(enum kap_problem_kind kind, struct kap_str subject, const char *fmt, ...)
+{
+    assert(kind < KAP_PROBLEM_KINDS);
+    kap_lock(&lock);
+    const int64_t now_ns = kap_clock_mono(clock_in_use);
+    struct entry *e = find_entry(kind, subject, now_ns);
+    if (!e)
+        e = add_entry(kind, subject, now_ns);
+    if (e) {
+        va_list ap;
+        va_start(ap, fmt);
+        kap_buf_reset(&e->text);
+        kap_buf_vaddf(&e->text, fmt, ap);
+        va_end(ap);
+        e->last_ns = now_ns;
+        e->mark = latest_mark;
+    }
+    kap_unlock(&lock);
+}
+
+void kap_problem_end(enum kap_problem_kind kind, struct kap_str subject)
+{
+    if (!has_any[kind])
+        return;
+    kap_lock(&lock);
+    remove_entry(kind, subject);
+    kap_unlock(&lock);
+}
+
+void kap_problem_limit_delay(enum kap_problem_kind kind, struct kap_str subject, int alert_s)
+{
+    kap_lock(&lock);
+    struct entry *e = find_entry(kind, subject, kap_clock_mono(clock_in_use));
+    if (e)
+        e->alert_s = KAP_MIN(e->alert_s, alert_s);
+    kap_unlock(&lock);
+}
+
+bool kap_problem_is_open(enum kap_problem_kind kind, struct kap_str subject)
+{
+    if (!has_any[kind])
+        return false;
+    kap_lock(&lock);
+    const bool is_open = find_entry(kind, subject, kap_clock_mono(clock_in_use)) != NULL;
+    kap_unlock(&lock);
+    return is_open;
+}
+
+uint64_t kap_problems_take_mark(void)
+{
+    kap_lock(&lock);
+    const uint64_t mark = ++latest_mark;
+    kap_unlock(&lock);
+    return mark;
+}
+
+void kap_problems_end_older(enum kap_problem_kind kind, uint64_t mark)
+{
+    if (!has_any[kind])
+        return;
+    kap_lock(&lock);
+    remove_old_entries(kind, mark, kap_clock_mono(clock_in_use));
+    kap_unlock(&lock);
+}
+
+static void copy_entries(enum kap_problem_kind kind, int64_t now_ns, struct kap_arena *arena,
+                         struct kap_problem_list *list)
+{
+    const struct kap_problem_type *type = &kap_problem_types[kind];
+    struct kap_str subject;
+    void *v;
+    for (size_t i = 0; entries[kind] && kap_map_next(entries[kind], &i, &subject, &v);) {
+        const struct entry *e = v;
+        const int64_t lasted_s = ((type->lasts_s ? e->last_ns : now_ns) - e->first_ns) / KAP_S;
+        list->v = KAP_ARENA_ROOM(arena, list->v, list->n);
+        list->v[list->n++] = (struct kap_listed_problem){ .kind = kind,
+                                                          .subject = kap_arena_str(arena, subject),
+                                                          .text = kap_arena_str(arena, kap_buf_str(&e->text)),
+                                                          .since_ns = e->since_ns,
+                                                          .is_shown = lasted_s >= type->show_s,
+                                                          .has_alert = lasted_s >= e->alert_s };
+    }
+}
+
+struct kap_problem_list kap_problems_list(struct kap_arena *arena)
+{
+    struct kap_problem_list list = { 0 };
+    kap_lock(&lock);
+    const int64_t now_ns = kap_clock_mono(clock_in_use);
+    for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++) {
+        remove_old_entries(kind, 0, now_ns);
+        copy_entries(kind, now_ns, arena, &list);
+    }
+    kap_unlock(&lock);
+    return list;
+}
+
+void kap_problems_reset(const struct kap_clock *clock)
+{
+    kap_lock(&lock);
+    for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++)
+        remove_old_entries(kind, UINT64_MAX, 0);
+    clock_in_use = clock;
+    kap_unlock(&lock);
+}
