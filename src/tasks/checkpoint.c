@@ -168,8 +168,7 @@ enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, int64_t posi
     for (size_t n = header_bytes(w) - 1; header.n < n;)
         kap_buf_addc(&header, ' ');
     kap_buf_addc(&header, '\n');
-    const bool written = pwrite(w->fd, header.p, header.n, 0) == (ssize_t)header.n && fsync(w->fd) == 0;
-    if (!written) {
+    if (!kap_write_at(w->fd, 0, kap_buf_str(&header))) {
         (void)fail_errno(err, "write", w->path);
         kap_checkpoint_drop(w);
         return KAP_EIO;
@@ -179,27 +178,55 @@ enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, int64_t posi
     return KAP_OK;
 }
 
+static enum kap_status sync_path(const char *path, int (*sync_fd)(int fd), struct kap_error *err)
+{
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    const enum kap_status st = fd >= 0 && sync_fd(fd) == 0 ? KAP_OK : fail_errno(err, "write", path);
+    kap_close(&fd);
+    return st;
+}
+
+enum kap_status kap_checkpoint_sync(char *const *temporaries, size_t n, struct kap_error *err)
+{
+    if (n > KAP_CHECKPOINT_FEW && sync_path(temporaries[0], syncfs, err) == KAP_OK)
+        return KAP_OK;
+    for (size_t i = 0; i < n; i++)
+        KAP_TRY(sync_path(temporaries[i], fsync, err));
+    return KAP_OK;
+}
+
 enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint64_t graph, struct kap_str state,
                                      int64_t position_ns, char **temporary, struct kap_error *err)
 {
     struct kap_checkpoint_writer *w;
     KAP_TRY(kap_checkpoint_begin(dir, task, graph, &w, err));
-    const enum kap_status st = kap_checkpoint_add(w, state, err);
-    if (st == KAP_OK)
-        return kap_checkpoint_end(w, position_ns, temporary, err);
-    kap_checkpoint_drop(w);
+    if (kap_checkpoint_add(w, state, err) != KAP_OK) {
+        kap_checkpoint_drop(w);
+        return KAP_EIO;
+    }
+    KAP_TRY(kap_checkpoint_end(w, position_ns, temporary, err));
+    const enum kap_status st = kap_checkpoint_sync(temporary, 1, err);
+    if (st != KAP_OK)
+        kap_checkpoint_abandon(*temporary);
+    return st;
+}
+
+enum kap_status kap_checkpoint_rename(const char *dir, struct kap_str task, const char *temporary,
+                                      struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    if (rename(temporary, path) == 0)
+        return KAP_OK;
+    const enum kap_status st = fail_errno(err, "replace", path);
+    kap_checkpoint_abandon(temporary);
     return st;
 }
 
 enum kap_status kap_checkpoint_commit(const char *dir, struct kap_str task, const char *temporary,
                                       struct kap_error *err)
 {
-    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
-    if (rename(temporary, path) == 0)
-        return kap_folder_sync(dir, err);
-    const enum kap_status st = fail_errno(err, "replace", path);
-    kap_checkpoint_abandon(temporary);
-    return st;
+    KAP_TRY(kap_checkpoint_rename(dir, task, temporary, err));
+    return kap_folder_sync(dir, err);
 }
 
 void kap_checkpoint_abandon(const char *temporary)

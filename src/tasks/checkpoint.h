@@ -26,14 +26,22 @@ struct kap_checkpoint_writer;
 enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint64_t graph,
                                      struct kap_checkpoint_writer **ret, struct kap_error *err);
 enum kap_status kap_checkpoint_add(struct kap_checkpoint_writer *w, struct kap_str piece, struct kap_error *err);
-/* Syncs; the writer is taken, also on failure. *temporary is owned. `position_ns`: see stream/engine/recovery.h; 0: not known. */
+/* The writer is taken, also on failure. *temporary is owned. `position_ns`: see stream/engine/recovery.h; 0: not known. */
 enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, int64_t position_ns, char **temporary,
                                    struct kap_error *err);
 void kap_checkpoint_drop(struct kap_checkpoint_writer *w); /* NULL is fine */
+/* Makes the contents of temporary files durable, which must precede their renaming. More than KAP_CHECKPOINT_FEW files share one
+ * sync of their file system. */
+enum { KAP_CHECKPOINT_FEW = 8 };
+enum kap_status kap_checkpoint_sync(char *const *temporaries, size_t n, struct kap_error *err);
 /* All of that for a state that is there whole. */
 enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint64_t graph, struct kap_str state,
                                      int64_t position_ns, char **temporary, struct kap_error *err);
-/* Replaces the checkpoint with the temporary file, and syncs the directory. A failure deletes the temporary file. */
+/* Replaces the checkpoint with the temporary file. A failure deletes the temporary file. A power cut may bring the previous
+ * checkpoint back until the directory is synced. */
+enum kap_status kap_checkpoint_rename(const char *dir, struct kap_str task, const char *temporary,
+                                      struct kap_error *err);
+/* The same, and syncs the directory. */
 enum kap_status kap_checkpoint_commit(const char *dir, struct kap_str task, const char *temporary,
                                       struct kap_error *err);
 void kap_checkpoint_abandon(const char *temporary);

@@ -36,7 +36,6 @@ struct kap_running {      /* what was started here */
     uint64_t generation;  /* counts the starts */
     uint64_t saved_moves; /* kap_engine_task_moves() of the state that was written last */
     int64_t sought_ns;    /* see struct kap_task_here */
-    bool is_save_due;     /* see kap_tasks_save_soon() */
     bool seeking;         /* nothing runs yet: the state is asked for */
     bool leaving;         /* not placed here any more */
 };
@@ -92,8 +91,11 @@ struct kap_tasks {
     const struct kap_task_request *request; /* that is being processed; under the change lock. NULL: none */
     struct kap_fills *fills;                /* NULL: tasks are not filled */
     struct kap_timer saver;
-    _Atomic int64_t early_save_ns; /* how long the saver's latest run for kap_tasks_save_soon() took */
-    int64_t save_at_ns;            /* when the saver writes all checkpoints; monotonic */
+    struct kap_map *save_due;       /* the IDs that were given to kap_tasks_save_soon(); under the table's lock */
+    _Atomic int64_t rests_until_ns; /* the saver's pause after its latest run for these; monotonic */
+    int64_t pause_ns;               /* that follows from the duration of that run */
+    bool has_unsynced_names;        /* The saver has renamed checkpoints since it has synced their folder. */
+    int64_t save_at_ns;             /* when the saver writes all checkpoints; monotonic */
     _Atomic bool saves_again;
 };
 

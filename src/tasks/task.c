@@ -6,6 +6,7 @@
 static void free_all(struct kap_tasks *t)
 {
     kap_tasks_free_tables(t);
+    kap_map_free(t->save_due);
     kap_mutex_destroy(&t->change);
     kap_mutex_destroy(&t->lock);
     kap_mutex_destroy(&t->queue_lock);
@@ -20,6 +21,7 @@ enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct ka
         t->opt.clock = &kap_clock_system;
     t->tasks = kap_map_new();
     t->templates = kap_map_new();
+    t->save_due = kap_map_new();
     t->queue_end = &t->queue;
     t->starts = kap_starts_new();
     t->fills = kap_fills_new(t);

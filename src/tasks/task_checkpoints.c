@@ -7,6 +7,7 @@
 #include "tasks/internal.h"
 
 #include "base/duration.h"
+#include "base/files.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "inputs/log/feed.h"
@@ -14,8 +15,9 @@
 
 #include <stdatomic.h>
 
-#define GATHER_NS (100 * KAP_MS) /* for other tasks that start */
-enum { SAVED_TOGETHER = 64, SAVED_TOGETHER_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
+#define GATHER_NS (100 * KAP_MS)     /* for other tasks that start */
+#define BUSY_PAUSE_NS (400 * KAP_MS) /* after a round with several tasks, so that more of them share the next sync */
+enum { SAVED_TOGETHER = 512, SAVED_TOGETHER_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
 
 static bool keeps(const struct kap_tasks *t)
 {
@@ -194,6 +196,7 @@ struct saving { /* a checkpoint that is written, and not committed */
     uint64_t moves;
     enum kap_status status; /* KAP_ENOTFOUND: the task has no state */
     char *temporary;
+    bool is_copied; /* to other members, from `state` */
     struct kap_buf state;
     int64_t position_ns, input_ns; /* see struct kap_saved_task */
 };
@@ -206,8 +209,9 @@ static bool begin_saving(struct kap_tasks *t, struct kap_str id, bool also_uncha
     ret->moves = ret->running.graph == 0 ? 0 : kap_engine_task_moves(t->opt.engine, id);
     if (ret->moves == 0 || (ret->moves == ret->running.saved_moves && !also_unchanged && !is_always_saved(t, id)))
         return false;
-    ret->input_ns = t->opt.saved && is_stream_task(t, id) ? t->opt.position(t->opt.placed_ctx) : 0;
-    ret->status = write_state(t, id, ret->running.graph, &ret->temporary, t->opt.saved ? &ret->state : NULL,
+    ret->is_copied = t->opt.saved && t->opt.keeps_copies(t->opt.placed_ctx);
+    ret->input_ns = ret->is_copied && is_stream_task(t, id) ? t->opt.position(t->opt.placed_ctx) : 0;
+    ret->status = write_state(t, id, ret->running.graph, &ret->temporary, ret->is_copied ? &ret->state : NULL,
                               &ret->position_ns, &err);
     if (ret->status == KAP_OK || ret->status == KAP_ENOTFOUND)
         return true;
@@ -226,7 +230,7 @@ static void commit(struct kap_tasks *t, const struct saving *s)
     kap_lock(&t->change);
     const bool same = kap_tasks_running(t, s->id).generation == s->running.generation;
     if (same && s->status == KAP_OK)
-        st = kap_checkpoint_commit(t->opt.checkpoints, s->id, s->temporary, &err);
+        st = kap_checkpoint_rename(t->opt.checkpoints, s->id, s->temporary, &err);
     else if (same)
         kap_checkpoint_remove(t->opt.checkpoints, s->id);
     else if (s->status == KAP_OK)
@@ -236,7 +240,7 @@ static void commit(struct kap_tasks *t, const struct saving *s)
     kap_unlock(&t->change);
     if (st != KAP_OK)
         log_failure("task's state is not kept", s->id, &err);
-    else if (s->status == KAP_OK && t->opt.saved)
+    else if (s->status == KAP_OK && s->is_copied)
         t->opt.saved(t->opt.placed_ctx, &(struct kap_saved_task){ s->id, kap_buf_str(&s->state), s->running.run_ns,
                                                                   s->running.graph, s->position_ns, s->input_ns });
 }
@@ -246,13 +250,31 @@ struct savings { /* they wait together for their outputs */
     size_t n, bytes;
 };
 
+static enum kap_status sync_all(struct kap_tasks *t, const struct savings *all, struct kap_error *err)
+{
+    char *files[SAVED_TOGETHER] = { NULL };
+    size_t n = 0;
+    for (const struct saving *s = all->v; s < all->v + all->n; s++)
+        if (s->temporary)
+            files[n++] = s->temporary;
+    t->has_unsynced_names |= n > 0;
+    return kap_checkpoint_sync(files, n, err);
+}
+
 /* After a crash no task makes the outputs for the points that its checkpoint contains, so they must be stored first. */
 static void commit_all(struct kap_tasks *t, struct savings *all)
 {
+    struct kap_error err;
+    const bool are_synced = sync_all(t, all, &err) == KAP_OK;
     if (all->n > 0 && t->opt.store_outputs)
         t->opt.store_outputs(t->opt.placed_ctx);
     for (struct saving *s = all->v; s < all->v + all->n; s++) {
-        commit(t, s);
+        if (are_synced || !s->temporary) {
+            commit(t, s);
+        } else {
+            log_failure("task's state is not kept", s->id, &err);
+            kap_checkpoint_abandon(s->temporary);
+        }
         kap_buf_done(&s->state);
         kap_free(s->temporary);
     }
@@ -273,6 +295,8 @@ void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
             continue;
         enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, &temporary, NULL, &position_ns,
                                          &err);
+        if (st == KAP_OK)
+            st = kap_checkpoint_sync(&temporary, 1, &err);
         if (st == KAP_OK)
             st = kap_checkpoint_commit(t->opt.checkpoints, ids[i], temporary, &err);
         if (st == KAP_ENOTFOUND)
@@ -301,23 +325,17 @@ enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, const struct kap_saved_
     return st;
 }
 
-/* Returns the previous value. */
-static bool set_save_due(struct kap_tasks *t, struct kap_str id, bool is_due)
-{
-    kap_lock(&t->lock);
-    struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    const bool was_due = e && e->running.is_save_due;
-    if (e)
-        e->running.is_save_due = is_due;
-    kap_unlock(&t->lock);
-    return was_due;
-}
-
 /* A task with a large state and frequent queries must not keep the disk busy. The first checkpoint after a start does not wait. */
 void kap_tasks_save_soon(struct kap_tasks *t, struct kap_str id)
 {
-    const int64_t pause_ns = kap_tasks_running(t, id).saved_moves ? PAUSE_FACTOR * t->early_save_ns : 0;
-    (void)set_save_due(t, id, true);
+    const int64_t pause_ns = kap_tasks_running(t, id).saved_moves
+                                 ? t->rests_until_ns - kap_clock_mono(&kap_clock_system)
+                                 : 0;
+    if (t->opt.checkpoint_interval_ns <= 0)
+        return;
+    kap_lock(&t->lock);
+    (void)kap_map_put(t->save_due, id, t);
+    kap_unlock(&t->lock);
     kap_timer_within(&t->saver, KAP_MAX(GATHER_NS, pause_ns));
 }
 
@@ -327,37 +345,64 @@ void kap_tasks_save_again(struct kap_tasks *t)
     kap_timer_within(&t->saver, GATHER_NS);
 }
 
-/* `only_due`: tasks that have asked for it, or were not saved since their start. */
-static void save_all(struct kap_tasks *t, bool only_due, bool also_unchanged)
+static void add_saving(struct kap_tasks *t, struct savings *all, struct kap_str id, bool also_unchanged)
+{
+    if (begin_saving(t, id, also_unchanged, &all->v[all->n]))
+        all->bytes += all->v[all->n++].state.n;
+    if (all->n == SAVED_TOGETHER || all->bytes >= SAVED_TOGETHER_BYTES)
+        commit_all(t, all);
+}
+
+static void save_all(struct kap_tasks *t, bool also_unchanged)
 {
     size_t n;
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     KAP_AUTO_FREE struct savings *all = KAP_NEW(struct savings);
-    for (size_t i = 0; i < n && !t->ending; i++) {
-        const bool is_due = set_save_due(t, v[i]->id, false) || !kap_tasks_running(t, v[i]->id).saved_moves;
-        if (v[i]->enabled && (is_due || !only_due) && begin_saving(t, v[i]->id, also_unchanged, &all->v[all->n]))
-            all->bytes += all->v[all->n++].state.n;
-        if (all->n == SAVED_TOGETHER || all->bytes >= SAVED_TOGETHER_BYTES)
-            commit_all(t, all);
-    }
+    for (size_t i = 0; i < n && !t->ending; i++)
+        if (v[i]->enabled)
+            add_saving(t, all, v[i]->id, also_unchanged);
     commit_all(t, all);
+    if (t->has_unsynced_names)
+        t->has_unsynced_names = kap_folder_sync(t->opt.checkpoints, NULL) != KAP_OK;
     for (size_t i = 0; i < n; i++)
         kap_definition_unref(v[i]);
     kap_free(v);
 }
 
+/* Saves the tasks that were given to kap_tasks_save_soon(). */
+static void save_requested(struct kap_tasks *t)
+{
+    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
+    KAP_AUTO_FREE struct savings *all = KAP_NEW(struct savings);
+    struct kap_str id;
+    void *unused;
+    kap_lock(&t->lock);
+    struct kap_map *due = t->save_due;
+    t->save_due = kap_map_new();
+    kap_unlock(&t->lock);
+    const int64_t least_pause_ns = kap_map_len(due) > KAP_CHECKPOINT_FEW / 2 ? BUSY_PAUSE_NS : 0;
+    t->rests_until_ns = began_ns + KAP_MAX(t->pause_ns, least_pause_ns); /* for requests during this round */
+    for (size_t i = 0; !t->ending && kap_map_next(due, &i, &id, &unused);)
+        add_saving(t, all, id, false);
+    commit_all(t, all);
+    kap_map_free(due);
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    t->pause_ns = PAUSE_FACTOR * (now_ns - began_ns);
+    t->rests_until_ns = now_ns + KAP_MAX(t->pause_ns, least_pause_ns);
+}
+
 static int64_t save_due(void *ctx)
 {
     struct kap_tasks *t = ctx;
-    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
-    const bool is_early = began_ns < t->save_at_ns;
+    const bool is_periodic = kap_clock_mono(&kap_clock_system) >= t->save_at_ns;
     const bool saves_again = atomic_exchange(&t->saves_again, false);
-    save_all(t, is_early && !saves_again, saves_again);
-    if (is_early && !saves_again)
-        t->early_save_ns = kap_clock_mono(&kap_clock_system) - began_ns;
-    kap_tasks_expire_parked(t);
-    if (!is_early)
+    save_requested(t);
+    if (is_periodic || saves_again)
+        save_all(t, saves_again);
+    if (is_periodic) {
+        kap_tasks_expire_parked(t);
         t->save_at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
+    }
     return t->save_at_ns - kap_clock_mono(&kap_clock_system);
 }
 
