@@ -12,6 +12,8 @@
 #include "base/stopping.h"
 #include "base/url.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -112,6 +114,24 @@ void kap_http_set_up(CURL *h, struct kap_http_tls tls)
         curl_easy_setopt(h, CURLOPT_SSLCERT, tls.cert_file);
     if (tls.key_file && *tls.key_file)
         curl_easy_setopt(h, CURLOPT_SSLKEY, tls.key_file);
+}
+
+enum {
+    UNACKNOWLEDGED_MS = 5000,
+    CONNECT_MS = 12000, /* The resolver needs 10 s to reach its third name server. */
+};
+
+static int limit_retransmission(void *ctx, curl_socket_t fd, curlsocktype purpose)
+{
+    const unsigned limit_ms = UNACKNOWLEDGED_MS;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, sizeof limit_ms);
+    return CURL_SOCKOPT_OK;
+}
+
+void kap_http_limit_silence(CURL *h)
+{
+    curl_easy_setopt(h, CURLOPT_SOCKOPTFUNCTION, limit_retransmission);
+    curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
 }
 
 /* --- URLs --- */

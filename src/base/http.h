@@ -25,6 +25,9 @@ struct kap_http_tls {
 /* What every client of this program has: only HTTP/1.1, a User-Agent, no signals, no wait for the resolver beyond the time limit, and
  * TLS as given. Once for a handle, and after curl_easy_reset(); options that differ are set afterwards. */
 void kap_http_set_up(CURL *h, struct kap_http_tls tls);
+/* For requests that another member can make instead. They fail when packets stay unacknowledged for 5 s, also on a reused connection, and
+ * when a connection takes 12 s with its name lookup. */
+void kap_http_limit_silence(CURL *h);
 /* For requests of a multi handle. After a time-out on a reused connection, no request takes one that has been idle as long. */
 void kap_http_note_result(CURL *h, CURLcode code);
 /* Follows redirects, as Go programs do; a POST remains a POST, with its body. */

@@ -165,6 +165,9 @@ static void set_up(CURL *e, const struct kap_smtp_server *server, struct session
     kap_http_set_up(e, (struct kap_http_tls){ .skip_verify = server->no_verify });
     curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
     curl_easy_setopt(e, CURLOPT_TIMEOUT, 30L);
+    kap_http_limit_silence(e);
+    curl_easy_setopt(e, CURLOPT_CONNECTTIMEOUT_MS,
+                     0L); /* It would include the greeting, which servers delay on purpose. */
     curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, watch_stop);
     curl_easy_setopt(e, CURLOPT_XFERINFODATA, s);

@@ -38,6 +38,7 @@ struct kap_dispatch_outcome {
     unsigned attempts; /* at this event, including the latest */
     int64_t born_ns;   /* when the event arrived, wall clock */
     bool is_late;      /* it may have arrived after deliveries of other members */
+    bool is_unreached; /* with KAP_RETRY: the attempt has waited long, and the endpoint has not got the event */
 };
 /* Outcomes of one attempt, which several deliveries may have shared. */
 typedef void (*kap_dispatch_done_fn)(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n);

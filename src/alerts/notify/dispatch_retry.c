@@ -218,6 +218,8 @@ void dispatch_finish(struct kap_dispatch *d, struct job *j, const enum kap_verdi
                                                      .attempts = j->attempts[i].number,
                                                      .born_ns = dispatch_wall(d, j->attempts[i].born_ns),
                                                      .is_late = may_be_late(d, j) };
+        outcomes[i].is_unreached = verdict == KAP_RETRY && verdicts[i] == KAP_RETRY && !answered &&
+                                   dispatch_now(d) - j->began_ns >= KAP_FRESH_NS;
     }
     kap_clock_let_go();
     dispatch_pump(d, l);

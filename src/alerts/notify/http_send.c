@@ -51,7 +51,7 @@ static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_so
         return CURL_SOCKET_BAD;
     }
     const int fd = socket(a->family, a->socktype | SOCK_CLOEXEC, a->protocol);
-    s->has_tried = true;
+    s->has_tried = s->is_connecting = true;
     kap_lock(&sockets.lock);
     if (fd >= 0 && sockets.n < SOCKETS)
         sockets.fds[sockets.n++] = fd;
@@ -86,6 +86,7 @@ static int port_of(int fd)
 static int note_socket(void *ctx, char *remote, char *local, int remote_port, int local_port)
 {
     struct kap_http_send *s = ctx;
+    s->is_connecting = false;
     s->fd = -1;
     kap_lock(&sockets.lock);
     for (size_t i = 0; i < sockets.n && s->fd < 0; i++)
@@ -181,6 +182,7 @@ static void set_request(struct kap_http_send *s)
 static void set_transport(struct kap_http_send *s)
 {
     CURL *e = s->easy;
+    kap_http_limit_silence(e);
     curl_easy_setopt(e, CURLOPT_PRIVATE, s);
     curl_easy_setopt(e, CURLOPT_ERRORBUFFER, s->error);
     curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_body);
@@ -367,7 +369,7 @@ static bool may_have_arrived(const struct kap_http_send *s, CURLcode code)
     long request = 0;
     curl_easy_getinfo(s->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
     curl_easy_getinfo(s->easy, CURLINFO_REQUEST_SIZE, &request);
-    return code == CURLE_OPERATION_TIMEDOUT && request > 0 && (size_t)sent >= s->out.body.n;
+    return code == CURLE_OPERATION_TIMEDOUT && !s->is_connecting && request > 0 && (size_t)sent >= s->out.body.n;
 }
 
 enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,

@@ -29,6 +29,7 @@ struct kap_http_send {
     /* After kap_http_send_judge(): how long the endpoint wants no further request; 0: not specified. */
     int64_t pause_ns;
     int64_t cleared_ns; /* monotonic: when the request was allowed to leave */
+    bool is_connecting; /* libcurl also opens a new connection when a reused one has failed */
     bool is_late; /* its last bytes left long after that, so it may have arrived after requests of other members */
     long status;  /* of the response, once its headers have arrived; 0: none */
 };

@@ -308,7 +308,8 @@ void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_out
     const struct kap_delivery_key key = { o->ev->key[0], o->ev->key[1] };
     if (o->is_late) /* An attempt that has failed may have arrived too. */
         kap_delivery_note_late(a->delivery, o->ev->topic, o->ev->id);
-    if (kap_delivery_outcome(a->delivery, key, o->handler, verdicts[o->verdict]))
+    if (kap_delivery_outcome(a->delivery, key, o->handler,
+                             o->is_unreached ? KAP_DELIVERY_UNREACHED : verdicts[o->verdict]))
         return;
     kap_dispatch_cancel(a->dispatch, o->ev, o->handler);
     kap_failing_end(a->failing, o->ev->key, o->handler);

@@ -13,28 +13,35 @@ struct kap_once_service {
 };
 
 /* The loop frees it, so a thread that gives up does not wait for the loop. */
-struct call {
+struct kap_once_call {
     struct kap_delivery_call base;
     struct kap_once_service *s;
     pthread_cond_t answered;
-    enum kap_once_end end; /* KAP_ONCE_CANCELLED until the answer */
+    enum kap_once_end end;       /* KAP_ONCE_CANCELLED until the answer */
+    void (*is_ready)(void *ctx); /* NULL: it was called, or is not wanted any more */
+    void *ready_ctx;
+    int64_t asked_ns, took_ns;
     bool was_made;
+    bool is_local; /* The server has no cluster, and the loop does not know the call. */
 };
 
 /* --- on the loop --- */
 
 static void on_answer(struct kap_delivery_call *base, bool is_known)
 {
-    struct call *c = (struct call *)(void *)base;
+    struct kap_once_call *c = (struct kap_once_call *)(void *)base;
     kap_lock(&c->s->lock);
     c->end = is_known ? KAP_ONCE_KNOWN : KAP_ONCE_RAN;
+    if (c->is_ready)
+        c->is_ready(c->ready_ctx);
+    c->is_ready = NULL;
     kap_unlock(&c->s->lock);
     pthread_cond_signal(&c->answered);
 }
 
 static void begin_call(void *call)
 {
-    struct call *c = call;
+    struct kap_once_call *c = call;
     kap_delivery_begin_call(kap_alerts_delivery(c->s->opts.alerts), &c->base);
     if (!c->base.is_answered) /* The leader's assignment to itself can share a message with the response. */
         kap_alerts_touch(c->s->opts.alerts);
@@ -42,56 +49,91 @@ static void begin_call(void *call)
 
 static void confirm_call(void *call)
 {
-    struct call *c = call;
+    struct kap_once_call *c = call;
     kap_delivery_confirm_call(kap_alerts_delivery(c->s->opts.alerts), &c->base);
     kap_alerts_touch(c->s->opts.alerts);
 }
 
-static void end_call(void *call)
+static void pass_call(void *call)
 {
-    struct call *c = call;
-    kap_delivery_end_call(kap_alerts_delivery(c->s->opts.alerts), &c->base, c->was_made);
-    if (c->end != KAP_ONCE_KNOWN)
-        kap_alerts_touch(c->s->opts.alerts);
+    struct kap_once_call *c = call;
+    kap_delivery_pass_call(kap_alerts_delivery(c->s->opts.alerts), &c->base, c->took_ns);
+    kap_alerts_touch(c->s->opts.alerts);
+}
+
+static void free_call(struct kap_once_call *c)
+{
     kap_buf_done(&c->base.response.data);
     pthread_cond_destroy(&c->answered);
     kap_free(c);
 }
 
+static void end_call(void *call)
+{
+    struct kap_once_call *c = call;
+    kap_delivery_end_call(kap_alerts_delivery(c->s->opts.alerts), &c->base, c->was_made);
+    if (c->end != KAP_ONCE_KNOWN)
+        kap_alerts_touch(c->s->opts.alerts);
+    free_call(c);
+}
+
 /* --- on the thread that has the work --- */
 
-static struct call *call_new(struct kap_once_service *s, const struct kap_once_work *work)
+static struct kap_once_call *call_new(struct kap_once_service *s, const struct kap_once_work *work)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_buf_add(&name, work->task);
     kap_buf_addc(&name, '\0');
     kap_buf_add(&name, work->name);
-    struct call *c = KAP_NEW(struct call);
-    *c = (struct call){ .base = { kap_str_hash(kap_buf_str(&name)), work->caller, work->most_ns, on_answer },
-                        .s = s,
-                        .end = KAP_ONCE_CANCELLED };
+    struct kap_once_call *c = KAP_NEW(struct kap_once_call);
+    *c = (struct kap_once_call){ .base = { kap_str_hash(kap_buf_str(&name)), work->caller, work->most_ns, on_answer },
+                                 .s = s,
+                                 .end = KAP_ONCE_CANCELLED };
+    c->base.yields = work->yields;
+    c->base.is_of_leader = work->is_of_leader;
+    c->asked_ns = kap_clock_mono(&kap_clock_system);
     pthread_cond_init(&c->answered, NULL);
     return c;
 }
 
-static enum kap_once_end await_answer(struct call *c, const _Atomic bool *cancel)
+static enum kap_once_end await_answer(struct kap_once_call *c, const _Atomic bool *cancel)
 {
     kap_lock(&c->s->lock);
     while (c->end == KAP_ONCE_CANCELLED && !(cancel && *cancel))
         (void)kap_cond_wait_for(&c->answered, &c->s->lock, CANCEL_NS);
     const enum kap_once_end end = c->end;
+    c->is_ready = NULL;
     kap_unlock(&c->s->lock);
     return end;
 }
 
+/* KAP_ONCE_RAN: no other replica has taken the call, which has the result of this one again. */
+static enum kap_once_end leave_to_others(struct kap_once_call *c, const struct kap_once_work *work)
+{
+    struct kap_once_result own = c->base.response;
+    c->base.response = (struct kap_once_result){ 0 };
+    c->end = KAP_ONCE_CANCELLED;
+    kap_loop_post(c->s->opts.loop, pass_call, c);
+    const enum kap_once_end end = await_answer(c, work->cancel);
+    c->was_made &= end == KAP_ONCE_RAN;
+    if (end == KAP_ONCE_RAN)
+        c->base.response = own;
+    else
+        kap_buf_done(&own.data);
+    return end;
+}
+
 /* Another member may have repeated a call that took long, as when this one was suspended. Its result counts then. */
-static enum kap_once_end make_call(struct call *c, const struct kap_once_work *work, int64_t asked_ns)
+static enum kap_once_end make_call(struct kap_once_call *c, const struct kap_once_work *work)
 {
     struct kap_once_result *result = &c->base.response;
+    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
     *result = (struct kap_once_result){ .data.max = KAP_RESPONSES_BYTES };
     c->was_made = work->run(work->ctx, result);
-    if (!c->was_made || result->data.n || result->data.failed ||
-        kap_clock_mono(&kap_clock_system) - asked_ns < KAP_SILENCE_NS)
+    c->took_ns = kap_clock_mono(&kap_clock_system) - began_ns;
+    if (result->is_unreached && !c->base.was_released)
+        return leave_to_others(c, work);
+    if (!c->was_made || result->data.n || result->data.failed || began_ns + c->took_ns - c->asked_ns < KAP_SILENCE_NS)
         return KAP_ONCE_RAN;
     const int64_t own_code = result->code;
     c->end = KAP_ONCE_CANCELLED;
@@ -99,28 +141,47 @@ static enum kap_once_end make_call(struct call *c, const struct kap_once_work *w
     return await_answer(c, work->cancel) == KAP_ONCE_KNOWN && result->code != own_code ? KAP_ONCE_KNOWN : KAP_ONCE_RAN;
 }
 
-enum kap_once_end kap_once_run_work(struct kap_once_service *s, const struct kap_once_work *work,
-                                    struct kap_once_result *ret)
+struct kap_once_call *kap_once_begin_work(struct kap_once_service *s, const struct kap_once_work *work,
+                                          void (*is_ready)(void *ctx), void *ctx)
 {
     struct kap_peer other;
-    if (kap_peers_list(s->opts.peers, &other, 1) == 0) {
-        if (kap_cluster_ends_tasks(s->opts.cluster))
-            return KAP_ONCE_CANCELLED;
-        (void)work->run(work->ctx, NULL);
-        return KAP_ONCE_RAN;
-    }
-    struct call *c = call_new(s, work);
-    const int64_t asked_ns = kap_clock_mono(&kap_clock_system);
-    kap_loop_post(s->opts.loop, begin_call, c);
+    struct kap_once_call *c = call_new(s, work);
+    c->is_ready = is_ready;
+    c->ready_ctx = ctx;
+    c->is_local = kap_peers_list(s->opts.peers, &other, 1) == 0;
+    if (c->is_local)
+        on_answer(&c->base, false);
+    else
+        kap_loop_post(s->opts.loop, begin_call, c);
+    return c;
+}
+
+enum kap_once_end kap_once_finish_work(struct kap_once_call *c, const struct kap_once_work *work,
+                                       struct kap_once_result *ret)
+{
     enum kap_once_end end = await_answer(c, work->cancel);
+    if (end == KAP_ONCE_RAN && ((work->cancel && *work->cancel) || kap_cluster_ends_tasks(c->s->opts.cluster)))
+        end = KAP_ONCE_CANCELLED;
+    if (c->is_local) {
+        if (end == KAP_ONCE_RAN)
+            (void)work->run(work->ctx, NULL);
+        free_call(c);
+        return end;
+    }
     if (end == KAP_ONCE_RAN)
-        end = kap_cluster_ends_tasks(s->opts.cluster) ? KAP_ONCE_CANCELLED : make_call(c, work, asked_ns);
+        end = make_call(c, work);
     if (end == KAP_ONCE_KNOWN) {
         *ret = c->base.response;
         c->base.response.data = (struct kap_buf){ 0 };
     }
-    kap_loop_post(s->opts.loop, end_call, c);
+    kap_loop_post(c->s->opts.loop, end_call, c);
     return end;
+}
+
+enum kap_once_end kap_once_run_work(struct kap_once_service *s, const struct kap_once_work *work,
+                                    struct kap_once_result *ret)
+{
+    return kap_once_finish_work(kap_once_begin_work(s, work, NULL, NULL), work, ret);
 }
 
 /* --- work without a result --- */

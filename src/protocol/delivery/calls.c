@@ -24,12 +24,18 @@ static void set_owner(struct kap_delivery *d, struct response *r, uint64_t owner
 {
     if (r->step != AWAITED)
         return;
+    if (!owner) {
+        r->was_released = true;
+        d->calls.yields &= r->owner == d->process;
+    }
     r->owner = owner;
     r->due_at = d->now + most_ns;
     for (struct kap_delivery_call *c = d->calls.first; c; c = c->next) {
         if (c->key != r->key)
             continue;
-        c->is_assigned = owner == d->process;
+        c->is_assigned = owner == d->process && d->now >= c->yields_until;
+        if (!owner)
+            c->asks_at = KAP_MAX(d->now, c->yields_until);
         d->calls.has_news = true;
     }
 }
@@ -260,10 +266,14 @@ static void advance(struct kap_delivery *d, struct kap_delivery_call *c)
         confirm(d, c, r);
         return;
     }
+    c->was_released = r->was_released || r->step != AWAITED;
     if (r->step != AWAITED) {
         read_response(d, c, r);
         return;
     }
+    if (d->now < c->yields_until && d->view.n > 1)
+        return;
+    c->yields_until = 0;
     /* After a suspension the assignment may be out of date. */
     c->is_assigned &= d->view.role != OUTSIDE && d->now >= d->listens_until;
     if (!c->is_assigned && d->view.role == LEADS)
@@ -286,9 +296,15 @@ static uint64_t numbered_key(struct kap_delivery *d, const struct kap_delivery_c
 void kap_delivery_begin_call(struct kap_delivery *d, struct kap_delivery_call *call)
 {
     delivery_input(d);
+    if (d->view.leader)
+        d->calls.leader = d->view.leader;
+    if (call->is_of_leader)
+        call->key ^= d->calls.leader;
     call->key = numbered_key(d, call);
     call->most_ns = KAP_MIN(call->most_ns, KAP_RESPONSE_NS);
     call->asks_at = d->now + (d->calls.made_latest ? 0 : YIELD_NS);
+    if (call->yields || (d->calls.yields && !call->is_of_leader))
+        call->asks_at = call->yields_until = d->now + ASK_AGAIN_NS;
     call->next = d->calls.first;
     d->calls.first = call;
     advance(d, call);
@@ -343,6 +359,16 @@ void kap_delivery_confirm_call(struct kap_delivery *d, struct kap_delivery_call 
     call->is_answered = false;
 }
 
+/* The wait is in proportion to the attempt, so that a task without other replicas is not slowed much. */
+void kap_delivery_pass_call(struct kap_delivery *d, struct kap_delivery_call *call, int64_t took_ns)
+{
+    delivery_input(d);
+    call->asks_at = call->yields_until = d->now + KAP_MIN(ASK_AGAIN_NS + took_ns, OUTLASTS_NS);
+    call->is_assigned = call->is_answered = false;
+    d->calls.yields = d->calls.has_news = true;
+    note_end(d, call, false);
+}
+
 void kap_delivery_end_call(struct kap_delivery *d, struct kap_delivery_call *call, bool was_made)
 {
     struct kap_delivery_call **at = &d->calls.first;
@@ -351,6 +377,7 @@ void kap_delivery_end_call(struct kap_delivery *d, struct kap_delivery_call *cal
         at = &(*at)->next;
     *at = call->next;
     d->calls.made_latest = was_made;
+    d->calls.yields &= !was_made || call->is_of_leader;
     note_end(d, call, was_made);
 }
 

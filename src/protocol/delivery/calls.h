@@ -20,10 +20,13 @@ struct kap_delivery_call { /* belongs to the driver, which keeps it until kap_de
     /* With `is_known` the call has its response; otherwise this member has to make it. */
     void (*answer)(struct kap_delivery_call *call, bool is_known);
     struct kap_once_result response; /* the driver frees its data */
+    bool yields, is_of_leader;       /* see struct kap_once_work */
+    bool was_released;               /* with the answer: a member has had the call before, and has given it up */
 
     struct kap_delivery_call *next; /* This and the rest belong to the protocol. */
     int64_t asks_at;                /* when it asks the leader next */
     int64_t read_at;                /* when it has asked for a part of the data; 0: it has not */
+    int64_t yields_until;           /* it leaves the call to other members so long */
     bool is_assigned, is_answered, is_made;
 };
 
@@ -34,6 +37,9 @@ void kap_delivery_begin_call(struct kap_delivery *d, struct kap_delivery_call *c
 /* For a call that this member has made, and whose response has no data. It is answered once more, with the code that the log has.
  * That is another one if the call was assigned to another member meanwhile. */
 void kap_delivery_confirm_call(struct kap_delivery *d, struct kap_delivery_call *call);
+/* For a call with which this member has not reached the other system. It is answered once more: with the response of another member, or
+ * without one if none has taken it. This member then yields its next calls, until it makes one or another member fails too. */
+void kap_delivery_pass_call(struct kap_delivery *d, struct kap_delivery_call *call, int64_t took_ns);
 /* May come before the answer. `was_made`: this member has made the call with success, and the log takes call->response. */
 void kap_delivery_end_call(struct kap_delivery *d, struct kap_delivery_call *call, bool was_made);
 

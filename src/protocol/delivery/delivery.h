@@ -80,6 +80,7 @@ enum kap_delivery_verdict {
     KAP_DELIVERY_FAILED,  /* an attempt failed; the driver will make another one */
     KAP_DELIVERY_GAVE_UP, /* it will never succeed */
     KAP_DELIVERY_DROPPED, /* for ended() only: a newer event replaces it, or the other side of a partition has sent it */
+    KAP_DELIVERY_UNREACHED, /* as KAP_DELIVERY_FAILED, after a long wait for a connection */
 };
 
 enum kap_delivery_store_kind {

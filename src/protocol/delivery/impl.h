@@ -452,10 +452,12 @@ struct ended_call { /* of this member; the log lacks its end */
 };
 
 struct calls {
-    struct kap_delivery_call *first; /* one for each thread that waits or calls */
+    struct kap_delivery_call *first;
     struct ended_call *ended;
     size_t nended, ended_cap;
     bool has_news, made_latest;
+    bool yields;     /* see kap_delivery_pass_call() */
+    uint64_t leader; /* the latest one under which a call began */
 };
 
 struct sources {
@@ -753,7 +755,7 @@ void calls_done(struct kap_delivery *d);
 /* route.c */
 /* asks the member that reaches the endpoint; false: this member does */
 bool route_elsewhere(struct kap_delivery *d, struct target *t);
-void route_failed(struct kap_delivery *d, struct target *t); /* of this member, which leads */
+void route_failed(struct kap_delivery *d, struct target *t, bool is_unreached); /* of this member, which leads */
 void route_worked(struct kap_delivery *d, const struct target *t);
 void route_succeeded(struct kap_delivery *d, const struct peer *from, const struct target *t);
 void route_give_back(struct kap_delivery *d, struct target *t);

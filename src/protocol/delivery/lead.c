@@ -380,7 +380,7 @@ static void keep_newest(struct kap_delivery *d, struct chain *c, const char *han
     }
 }
 
-static void failed(struct kap_delivery *d, struct target *t)
+static void failed(struct kap_delivery *d, struct target *t, bool is_unreached)
 {
     struct chain *c = t->pending->chain;
     const char *handler = t->handler;
@@ -393,7 +393,7 @@ static void failed(struct kap_delivery *d, struct target *t)
     if (d->view.role != LEADS)
         route_give_back(d, t);
     else if (!d->view.leaving && !t->settled)
-        route_failed(d, t);
+        route_failed(d, t, is_unreached);
     else if (lead_withdraw(d, t))
         add_due(&d->lead.due, t->pending->chain, d->log.last, d->now);
 }
@@ -404,10 +404,10 @@ bool lead_outcome(struct kap_delivery *d, struct kap_delivery_key key, const cha
     struct target *t = target_find(d, key, handler);
     if (t && t->state != UNDER_WAY)
         t = NULL;
-    if (verdict == KAP_DELIVERY_FAILED) {
+    if (verdict == KAP_DELIVERY_FAILED || verdict == KAP_DELIVERY_UNREACHED) {
         d->stats.failed++;
         if (t)
-            failed(d, t);
+            failed(d, t, verdict == KAP_DELIVERY_UNREACHED);
         return t != NULL;
     }
     if (t && d->view.role == LEADS)

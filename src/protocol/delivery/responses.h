@@ -21,7 +21,8 @@ struct response {
     struct response_data *data; /* NULL: this member does not have them */
     uint64_t caller;            /* that has had such a call last on this member.. */
     uint32_t repeats;           /* ..and how often before */
-    enum { AWAITED, RECEIVED_HERE, LOGGED } step;
+    enum __attribute__((packed)) { AWAITED, RECEIVED_HERE, LOGGED } step;
+    bool was_released;
 };
 
 struct responses {

@@ -1,5 +1,5 @@
-/* Which member reaches the endpoint of a handler. The leader delivers itself. After several failures in a row it
- * asks the other members in turn to make the next attempt, and continues with the one that succeeds. The leader
+/* Which member reaches the endpoint of a handler. The leader delivers itself. After several failures in a row, or one long
+ * wait for a connection, it asks the other members in turn to make the next attempt, and continues with the one that succeeds. The leader
  * keeps control of order and retries. */
 #include "protocol/delivery/impl.h"
 
@@ -76,10 +76,10 @@ static struct peer *next_member(struct kap_delivery *d, struct route *route)
     return NULL;
 }
 
-void route_failed(struct kap_delivery *d, struct target *t)
+void route_failed(struct kap_delivery *d, struct target *t, bool is_unreached)
 {
     struct route *route = route_of(d, t, true);
-    route->failures++;
+    route->failures += is_unreached ? FAILURES : 1;
     struct peer *p = peer_of_process(d, route->member);
     if (!p && has_rule(d, KAP_DELIVERY_OTHER_ROUTE) && route->failures >= FAILURES && d->now >= route->rest_until &&
         d->view.n > 1)
