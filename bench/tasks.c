@@ -2,8 +2,10 @@
  * Every figure is checked against the counts of the nodes.
  *
  *     tasks [million points [workload]]
+ *     tasks site FILE              the sample of the site of Telegraf hosts that bench/check writes
  *     tasks trace [seconds]        what `kapacitor trace` adds, in parts of a second with and without it in turn
  */
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include "stream/engine/engine.h"
@@ -73,10 +75,11 @@ static int64_t bench_clock_ns(void *ctx)
 }
 static const struct kap_clock bench_clock = { bench_clock_ns, bench_clock_ns, NULL };
 
+static const struct kap_handler_type *const no_handlers[] = { NULL };
+static struct kap_registry registry = { kap_node_types, no_handlers };
+
 static void start(struct kap_engine *e, const char *id, const char *script)
 {
-    static const struct kap_handler_type *const none[] = { NULL };
-    static const struct kap_registry registry = { kap_node_types, none };
     const struct kap_dbrp dbrp = { KAP_STR("db"), KAP_STR("rp") };
     struct kap_tick_script *s;
     struct kap_graph *g;
@@ -327,8 +330,57 @@ static void compare_traced(double seconds)
     kap_engine_free(e);
 }
 
+static void count_alert(void *count, struct kap_event *ev)
+{
+    ++*(int64_t *)count;
+}
+
+/* Each record of the file is a letter, a text and a NUL. T: a task's script. C: the clock in seconds. W: a write.
+ * A: the number of alerts that must have been raised. */
+static void run_site(const char *path)
+{
+    registry.defaults = (struct kap_node_defaults){ KAP_HOUR, true, true }; /* as packaged */
+    int64_t alerts = 0, expected = -1;
+    struct kap_services services = kap_services_none;
+    services.ctx = &alerts;
+    services.clock = &bench_clock;
+    services.alert_collect = count_alert;
+    const struct kap_engine_options opts = { .workers = 1, .services = &services, .clock = &bench_clock };
+    struct kap_engine *e;
+    struct kap_error err;
+    FILE *file = fopen(path, "r");
+    if (!file)
+        fail("cannot open the sample");
+    if (kap_engine_new(&opts, &e, &err) != KAP_OK)
+        fail(err.msg);
+    char *record = NULL, id[32];
+    for (size_t i = 0, size = 0; getdelim(&record, &size, '\0', file) > 1; i++) {
+        const struct kap_write w = { KAP_STR("db"), KAP_STR("rp"), KAP_STR("n"), kap_str(record + 1) };
+        snprintf(id, sizeof id, "t%zu", i);
+        if (record[0] == 'T')
+            start(e, id, record + 1);
+        else if (record[0] == 'C')
+            bench_ns = strtoll(record + 1, NULL, 10) * KAP_S;
+        else if (record[0] == 'A')
+            expected = strtoll(record + 1, NULL, 10);
+        else if (kap_engine_write(e, &w, NULL, &err) != KAP_OK)
+            fail(err.msg);
+        kap_engine_drain(e);
+    }
+    free(record);
+    fclose(file);
+    kap_engine_free(e);
+    printf("site: %" PRId64 " alerts of %" PRId64 ", %.3f CPU s\n", alerts, expected, cpu_s());
+    if (alerts != expected)
+        fail("the site has not raised the alerts of its planted problems");
+}
+
 int main(int argc, char **argv)
 {
+    if (argc == 3 && strcmp(argv[1], "site") == 0) {
+        run_site(argv[2]);
+        return 0;
+    }
     if (argc > 1 && strcmp(argv[1], "trace") == 0) {
         compare_traced(argc > 2 ? strtod(argv[2], NULL) : 10);
         return 0;

@@ -25,7 +25,8 @@ JUDGE = f'{PYTHON} tests/judges/run'
 # so seed 8 runs with the default.
 JUDGED = {'rig.balancer': '1 --untimed', 'rig.subscription': '4 --untimed', 'rig.telegraf': '94 --untimed',
           'twin.telegraf': '7 --untimed', 'twin.subscription': '8 --untimed --without redundancy',
-          'night.oncall': '100', 'night.restarts': '101 --without oncall'}
+          'night.oncall': '100', 'night.restarts': '101 --without oncall',
+          'site': 'short --hosts 60 --behind 200 --untimed'}
 QUIET_FILES = ('scenarios',)  # They use only the build without sanitizers.
 
 
@@ -145,6 +146,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
     alone = {'escalations': f'bench/escalations {b.release}',
              'million': f'{PYTHON} tests/soak/million.py {b.release}',
              'overload': f'{PYTHON} tests/soak/overload.py {b.release}',
+             **{f'judges/site.{case}': f'{JUDGE} site {b.release} {case} --hosts 1000 --cores 2' for case in ('faults', 'overload')},
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
     judged = {'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',

@@ -52,6 +52,7 @@ class Member(Host):
     def __init__(self, build: Path, network: Network, folder: Path, name: str, disk_mb: int = 0) -> None:
         super().__init__(build, network, folder, name, '', disk_mb)
         self.name, self.log = name, self.folder / 'stderr.log'
+        self.program = self.build / 'cmd/kapacitord'
         self.trouble = DOWN  # why it takes no data, or ''
         self.strikes: list[float] = []  # when it was killed, frozen or cut off
         self.freezes: list[tuple[float, float]] = []  # when it was frozen, and thawed
@@ -71,7 +72,7 @@ class Member(Host):
     def command(self) -> list[str]:
         script = 'hostname "$0" && mount --bind "$1" /etc/hosts && shift && exec env "$@"'
         return [*self.network.at(self.name), 'unshare', '--uts', 'sh', '-c', script, self.name, str(self.folder / 'hosts'),
-                *self.environment, str(self.build / 'cmd/kapacitord'), '-config', str(self.config)]
+                *self.environment, str(self.program), '-config', str(self.config)]
 
     def call(self, method: str, path: str, body: Any = None, **more: Any) -> tuple[int, str]:
         return call(self.address, method, path, body, **more)
