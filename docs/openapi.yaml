@@ -82,6 +82,40 @@ paths:
         '200': {description: Ready.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '503': {description: 'Not ready.'}
+  /-/healthy:
+    get:
+      operationId: promHealthy
+      tags: [server]
+      summary: The same as /health, for probes of Prometheus and Alertmanager.
+      responses:
+        '200': {description: It is healthy., content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {description: It is not., content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}}
+    head:
+      operationId: promHealthyHead
+      tags: [server]
+      summary: The same as /health, for probes of Prometheus and Alertmanager.
+      responses:
+        '200': {description: It is healthy.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {description: It is not.}
+  /-/ready:
+    get:
+      operationId: promReady
+      tags: [server]
+      summary: The same as /ready, for probes of Prometheus and Alertmanager.
+      responses:
+        '200': {description: It is ready., content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {description: It is not., content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}}
+    head:
+      operationId: promReadyHead
+      tags: [server]
+      summary: The same as /ready, for probes of Prometheus and Alertmanager.
+      responses:
+        '200': {description: It is ready.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {description: It is not.}
   /ping:
     get:
       operationId: pingRoot
@@ -413,7 +447,7 @@ paths:
     get:
       operationId: promRules
       tags: [alerts]
-      summary: List running tasks as rules, with their alerts.
+      summary: List enabled tasks as rules, with their alerts and their health on this member.
       parameters:
       - {name: type, in: query, schema: {type: string}, description: 'Any.'}
       responses:
@@ -3193,6 +3227,7 @@ paths:
                           type: array
                           description: Problems of the member, a sentence each.
                           items: {type: string}
+                        warnings: {type: array, items: {type: string}}
                         definitions-behind: {type: integer, description: 'Number of changed definitions that the member has not confirmed to the answering one.'}
                         reaches:
                           type: array
@@ -5100,6 +5135,19 @@ components:
           type: array
           description: What to look at, a sentence each.
           items: {type: string}
+        problem-list:
+          type: array
+          description: The entries of `problems` and `warnings`, with their details.
+          items:
+            type: object
+            required: [severity, text, members]
+            properties:
+              name: {type: string, description: 'The kind, such as MemberDown.'}
+              subject: {type: string}
+              severity: {type: string, enum: [warning, error, critical]}
+              since: {type: string, format: date-time}
+              text: {type: string}
+              members: {type: array, items: {type: string}, description: API addresses of those that report it.}
     MemberRef:
       type: object
       required: [id]

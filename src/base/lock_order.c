@@ -16,6 +16,7 @@ static const char *const order[] = {
     "console/answers",
     "console/alert_take",
     "console/figures",
+    "v1/problem_tasks",
     "v1/activity_known",
     "v1/backtest_process:turn",
     "v1/backtest_process",

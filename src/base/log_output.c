@@ -5,6 +5,7 @@
 #include "base/files.h"
 #include "base/lock.h"
 #include "base/mem.h"
+#include "base/problems.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -115,7 +116,7 @@ static bool write_line(int fd, enum kap_log_level level, struct kap_str line, in
     return done == line.n;
 }
 
-bool kap_log_output_line(enum kap_log_level level, struct kap_str line)
+static bool write_in_time(enum kap_log_level level, struct kap_str line)
 {
     const int fd = log_fd;
     if (find_traits(fd) & IS_FILE)
@@ -129,6 +130,15 @@ bool kap_log_output_line(enum kap_log_level level, struct kap_str line)
     const bool is_written = write_line(fd, level, line, &wait_left_ns);
     kap_unlock(&lock);
     return is_written;
+}
+
+bool kap_log_output_line(enum kap_log_level level, struct kap_str line)
+{
+    if (write_in_time(level, line))
+        return true;
+    kap_problem_raise(KAP_PROBLEM_LOG_LINES_DROPPED, KAP_STR(""), "lines of the log are dropped, as %s",
+                      find_traits(log_fd) & IS_FILE ? "its file cannot be written" : "its reader does not take them");
+    return false;
 }
 
 void kap_log_output_fatal(struct kap_str line)

@@ -1,6 +1,5 @@
 /* The kinds of problems (base/problems.h). This file is included with different definitions of KIND.
  * Each kind needs a row in docs/operation/monitoring.md, and a case in tests/e2e/problem_cases.py.
- * A kind belongs to one module. Those marked "polled" are ended whenever the checks of api/v1/problem_checks.h do not find them.
  *
  * constant  KAP_PROBLEM_constant in the code
  * name      `alertname` of its alert, and its name in the API and the metrics. It never changes
@@ -11,18 +10,19 @@
  * show      seconds for which the problem must last before `status`, the console and the metrics show it
  * alert     the same for its alert, so that an ordinary restart notifies nobody. Or NEVER, or VARIES: by kap_problem_limit_delay()
  * lasts     0: the problem lasts until it is ended. Otherwise it also ends so many seconds after it was last raised, which
- *           suits losses. `show` and `alert` are then compared with the time from the first raise to the last one */
+ *           suits losses. `show` and `alert` are then compared with the time from the first raise to the last one.
+ *           POLLED: the checks of api/v1/problem_checks.h raise it, and end it whenever they do not find it */
 
 /* clang-format off */
 /*   constant, name, tag, scope, severity, show, alert, lasts */
 
 /* Members */
-KIND(MEMBER_DOWN, "MemberDown", "member", CLUSTER, CRITICAL, 4, 24, 0) /* polled */
-KIND(MEMBER_STOPPED, "MemberStopped", "member", CLUSTER, ERROR, 0, 300, 0) /* polled */
-KIND(MEMBER_DEGRADED, "MemberDegraded", "member", CLUSTER, ERROR, 10, 45, 0) /* polled */
-KIND(MEMBER_NOT_READY, "MemberNotReady", "member", CLUSTER, CRITICAL, 10, 60, 0) /* polled */
-KIND(CLOCKS_DIFFER, "ClocksDiffer", "member", CLUSTER, ERROR, 4, 60, 0) /* polled */
-KIND(JOIN_FAILS, "JoinFails", "", CLUSTER, ERROR, 10, 120, 0) /* polled */
+KIND(MEMBER_DOWN, "MemberDown", "member", CLUSTER, CRITICAL, 4, 24, POLLED)
+KIND(MEMBER_STOPPED, "MemberStopped", "member", CLUSTER, ERROR, 0, 300, POLLED)
+KIND(MEMBER_DEGRADED, "MemberDegraded", "member", CLUSTER, ERROR, 10, 45, POLLED)
+KIND(MEMBER_NOT_READY, "MemberNotReady", "member", CLUSTER, CRITICAL, 10, 60, POLLED)
+KIND(CLOCKS_DIFFER, "ClocksDiffer", "member", CLUSTER, ERROR, 4, 60, POLLED)
+KIND(JOIN_FAILS, "JoinFails", "", CLUSTER, ERROR, 10, 120, POLLED)
 
 /* Settings of the cluster */
 
@@ -31,10 +31,11 @@ KIND(JOIN_FAILS, "JoinFails", "", CLUSTER, ERROR, 10, 120, 0) /* polled */
 /* Recovery and transfer of state */
 
 /* Tasks */
-KIND(TASK_FAILS, "TaskFails", "task", CLUSTER, CRITICAL, 0, VARIES, 0) /* polled */
-KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, 0) /* polled */
-KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, 0) /* polled */
-KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, 0) /* polled */
+KIND(TASK_FAILS, "TaskFails", "task", CLUSTER, CRITICAL, 0, VARIES, POLLED)
+KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED)
+KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, POLLED)
+KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, POLLED)
+KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, POLLED)
 
 /* Memory */
 
@@ -43,25 +44,25 @@ KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, 0) /* polled
 /* Requests of tasks, UDFs and sideloads */
 
 /* Handlers */
-KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, 0) /* polled */
-KIND(NOBODY_REACHED, "NobodyReached", "of/schedule", CLUSTER, CRITICAL, 0, VARIES, 0) /* polled */
-KIND(NOT_MONITORED, "NotMonitored", "", CLUSTER, WARNING, 0, NEVER, 0) /* polled */
+KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, POLLED)
+KIND(NOBODY_REACHED, "NobodyReached", "of/schedule", CLUSTER, CRITICAL, 0, VARIES, POLLED)
+KIND(NOT_MONITORED, "NotMonitored", "", CLUSTER, WARNING, 0, NEVER, POLLED)
 
 /* Routing */
 
 /* The server and its files */
-KIND(SERVER_CRASHED, "ServerCrashed", "", MEMBER, ERROR, 0, 0, 0) /* polled */
-KIND(QUARANTINED, "Quarantined", "work", CLUSTER, CRITICAL, 0, 0, 0) /* polled */
-KIND(DISK_FAILS, "DiskFails", "", MEMBER, CRITICAL, 0, 30, 0) /* polled */
+KIND(SERVER_CRASHED, "ServerCrashed", "", MEMBER, ERROR, 0, 0, POLLED)
+KIND(QUARANTINED, "Quarantined", "work", CLUSTER, CRITICAL, 0, 0, POLLED)
+KIND(DISK_FAILS, "DiskFails", "", MEMBER, CRITICAL, 0, 30, POLLED)
 KIND(SYNC_FAILED, "SyncFailed", "", MEMBER, ERROR, 0, 0, 300)
-KIND(FILE_DAMAGED, "FileDamaged", "file", MEMBER, ERROR, 0, 30, 0) /* polled */
-KIND(INPUT_LOG_INCOMPLETE, "InputLogIncomplete", "", MEMBER, WARNING, 0, 300, 0) /* polled */
+KIND(FILE_DAMAGED, "FileDamaged", "file", MEMBER, ERROR, 0, 30, POLLED)
+KIND(INPUT_LOG_INCOMPLETE, "InputLogIncomplete", "", MEMBER, WARNING, 0, 300, POLLED)
 KIND(LOG_LINES_DROPPED, "LogLinesDropped", "", MEMBER, WARNING, 0, 0, 60)
-KIND(SHADOW_MODE, "ShadowMode", "", MEMBER, ERROR, 0, NEVER, 0) /* polled */
+KIND(SHADOW_MODE, "ShadowMode", "", MEMBER, ERROR, 0, NEVER, POLLED)
 
 /* Access */
-KIND(CERTIFICATE_EXPIRES, "CertificateExpires", "key", MEMBER, WARNING, 0, 60, 0) /* polled */
-KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, 0) /* polled */
+KIND(CERTIFICATE_EXPIRES, "CertificateExpires", "key", MEMBER, WARNING, 0, 60, POLLED)
+KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, POLLED)
 KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0)
 
 /* clang-format on */

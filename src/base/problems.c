@@ -10,7 +10,7 @@
 #include <limits.h>
 #include <stdatomic.h>
 
-enum { NEVER = INT_MAX, VARIES = INT_MAX };
+enum { NEVER = INT_MAX, VARIES = INT_MAX, POLLED = KAP_PROBLEM_POLLED };
 
 const struct kap_problem_type kap_problem_types[KAP_PROBLEM_KINDS] = {
 #define KIND(constant, name, tag, scope, severity, show, alert, lasts) \
@@ -35,7 +35,7 @@ static const struct kap_clock *clock_in_use = &kap_clock_system;
 
 static bool has_expired(enum kap_problem_kind kind, const struct entry *e, int64_t now_ns)
 {
-    return kap_problem_types[kind].lasts_s && now_ns - e->last_ns >= kap_problem_types[kind].lasts_s * KAP_S;
+    return kap_problem_types[kind].lasts_s > 0 && now_ns - e->last_ns >= kap_problem_types[kind].lasts_s * KAP_S;
 }
 
 static void remove_entry(enum kap_problem_kind kind, struct kap_str subject)
@@ -158,7 +158,7 @@ static void copy_entries(enum kap_problem_kind kind, int64_t now_ns, struct kap_
     void *v;
     for (size_t i = 0; entries[kind] && kap_map_next(entries[kind], &i, &subject, &v);) {
         const struct entry *e = v;
-        const int64_t lasted_s = ((type->lasts_s ? e->last_ns : now_ns) - e->first_ns) / KAP_S;
+        const int64_t lasted_s = ((type->lasts_s > 0 ? e->last_ns : now_ns) - e->first_ns) / KAP_S;
         list->v = KAP_ARENA_ROOM(arena, list->v, list->n);
         list->v[list->n++] = (struct kap_listed_problem){ .kind = kind,
                                                           .subject = kap_arena_str(arena, subject),

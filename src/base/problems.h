@@ -52,6 +52,7 @@ struct kap_problem_type { /* a line of base/problem_kinds.h */
     enum kap_problem_severity severity;
     int show_s, alert_s, lasts_s;
 };
+enum { KAP_PROBLEM_POLLED = -1 }; /* as `lasts_s` */
 extern const struct kap_problem_type kap_problem_types[KAP_PROBLEM_KINDS];
 
 struct kap_listed_problem {

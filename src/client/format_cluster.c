@@ -76,6 +76,20 @@ void kap_format_removed(const json_t *member, struct kap_buf *out)
     kap_buf_adds(out, " a cluster of its own, with its tasks kept and disabled\n");
 }
 
+/* With the names under which the manual lists them. Servers of release 0.3.0 send none. */
+static void print_problems(const json_t *status, const char *key, const char *label, struct kap_buf *out)
+{
+    const json_t *texts = list(status, key), *named = list(status, "problem-list");
+    for (size_t i = 0, k = 0; i < json_array_size(texts); i++, k++) {
+        const json_t *text = json_array_get(texts, i);
+        while (k < json_array_size(named) && !json_equal(text, json_object_get(json_array_get(named, k), "text")))
+            k++;
+        const char *name = kap_json_get_cstr(json_array_get(named, k), "name");
+        KAP_AUTO_FREE char *with_name = kap_asprintf("%s [%s]", kap_json_text(text).p, name);
+        line(out, label, name[0] ? with_name : kap_json_text(text).p);
+    }
+}
+
 void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
 {
     static const struct kap_column columns[] = {
@@ -105,8 +119,8 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
                                                 kap_json_get_cstr(v, "version") });
     }
     print_table(t, out);
-    json_array_foreach(list(status, "problems"), i, v) line(out, "Problem", json_string_value(v));
-    json_array_foreach(list(status, "warnings"), i, v) line(out, "Warning", json_string_value(v));
+    print_problems(status, "problems", "Problem", out);
+    print_problems(status, "warnings", "Warning", out);
 }
 
 /* One row for each thing: its name, and the API addresses of its members in their order. */

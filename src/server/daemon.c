@@ -494,8 +494,9 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     kap_records_start(d->records, d->peers);
     kap_daemon_begin(d, KAP_PART_STATS);
     KAP_TRY(start_stats(d, err));
-    kap_daemon_begin(d, KAP_PART_TASK_ALERTS);
-    KAP_TRY(kap_task_alerts_new(&d->api, &d->task_alerts, err));
+    kap_daemon_begin(d, KAP_PART_MONITOR);
+    d->monitor = kap_monitor_new(&d->api);
+    kap_monitor_start(d->monitor);
     kap_daemon_begin(d, KAP_PART_HEARTBEAT);
     KAP_TRY(kap_heartbeat_new(&d->api, d->once, &d->heartbeat, err));
     KAP_TRY(kap_handover_start(d->handover, err));

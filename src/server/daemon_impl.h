@@ -31,7 +31,7 @@
 #include "cluster/once/standby.h"
 #include "server/stats.h"
 #include "server/monitor/heartbeat.h"
-#include "server/monitor/task_alerts.h"
+#include "server/monitor/monitor.h"
 #include "server/import/takeover.h"
 #include "stream/engine/trimmer.h"
 #include "server/udf.h"
@@ -94,7 +94,7 @@ enum kap_part {
     KAP_PART_STATS,
     KAP_PART_TAKEOVER,
     KAP_PART_TASKS,
-    KAP_PART_TASK_ALERTS,
+    KAP_PART_MONITOR,
     KAP_PART_TRANSFERS,
     KAP_PART_TRIMMER,
     KAP_PART_UDFS,
@@ -149,7 +149,7 @@ struct kap_daemon {
     struct kap_timer loader;
     _Atomic bool has_loaded; /* since it began to work in its cluster */
     struct kap_stats_service *stats;
-    struct kap_task_alerts *task_alerts;
+    struct kap_monitor *monitor;
     struct kap_heartbeat *heartbeat;
     struct kap_trimmer *trimmer;
     _Atomic bool is_setting_up; /* it has waited for its cluster, and has not applied its configuration yet */

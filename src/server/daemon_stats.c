@@ -1,6 +1,8 @@
 /* Statistics of the parts that the API does not know. */
 #include "server/daemon_impl.h"
 
+#include "api/v1/problems.h"
+
 static void batch_stats(const struct kap_daemon *d, struct kap_stat_writer *w)
 {
     const struct kap_batches_stats b = kap_batches_stats(d->batches);
@@ -33,6 +35,7 @@ void kap_daemon_stats(void *ctx, struct kap_stat_writer *w)
     kap_daemon_input_log_stats(d->input_log, w);
     kap_disk_stats(d->disk, w);
     kap_certificates_stats(&d->certificates, w);
+    kap_problems_write_stats(w);
     kap_heartbeat_stats(d->heartbeat, w);
     kap_stat_begin(w, "load", NULL);
     kap_stat(w, KAP_STAT_COUNTER, "errors", (int64_t)d->load_errors);

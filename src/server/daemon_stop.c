@@ -73,7 +73,7 @@ static void stop_input(struct kap_daemon *d)
     kap_daemon_stop_step(d, "statistics and heartbeat");
     kap_stats_service_free(KAP_STEAL(d->stats));
     kap_heartbeat_free(KAP_STEAL(d->heartbeat));
-    kap_task_alerts_free(KAP_STEAL(d->task_alerts));
+    kap_monitor_free(KAP_STEAL(d->monitor));
     kap_alerts_store_silences(d->alerts, NULL);
     kap_daemon_stop_step(d, "recordings and replays");
     kap_replays_free(KAP_STEAL(d->replays)); /* their events need the loop */

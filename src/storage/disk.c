@@ -96,9 +96,9 @@ bool kap_disk_problem(const struct kap_disk *d, struct kap_buf *ret)
 {
     const struct room r = look(d);
     if (r.left < LEAST_BYTES)
-        kap_buf_addf(ret, "the d of %s is full: %llu bytes are left", d->opts.data_dir, (unsigned long long)r.left);
+        kap_buf_addf(ret, "the disk of %s is full: %llu bytes are left", d->opts.data_dir, (unsigned long long)r.left);
     else if (r.is_full)
-        kap_buf_addf(ret, "nothing can be written to %s: is the d full?", d->opts.data_dir);
+        kap_buf_addf(ret, "nothing can be written to %s: is the disk full?", d->opts.data_dir);
     if (r.is_full)
         kap_buf_adds(ret, ". Alerts are sent from memory; a restart would lose those that are not delivered");
     return r.is_full;

@@ -53,3 +53,12 @@ class Scene(contextlib.ExitStack):
     def define(self, task, script):
         """On the database to which Member.write() writes."""
         self.first.post('/tasks', {'id': task, 'script': script, 'status': 'enabled', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}]})
+
+    def list_problems(self, name):
+        return [problem for problem in self.first.get('/cluster/status')['problem-list'] if problem['name'] == name]
+
+    def list_levels(self, name, tags):
+        """Of the notifications about the first alert with this name and these tags."""
+        events = [d.event for d in self.sink.all() if d.event['id'].startswith(name + '{')
+                  and tags.items() <= d.event['data']['series'][0]['tags'].items()]
+        return [event['level'] for event in events if event['id'] == events[0]['id']]

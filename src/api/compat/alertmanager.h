@@ -21,6 +21,8 @@ void kap_alertmanager_time(struct kap_json *j, const char *key, int64_t time_ns)
 
 /* Takes a list of alerts here and at the other members, as POST /api/v2/alerts does. Waits for them. */
 void kap_api_post_alerts(const struct kap_api *api, json_t *alerts);
+/* Whether the alert with these labels is open in the topic that they name. */
+bool kap_api_is_alert_open(const struct kap_api *api, json_t *labels);
 
 /* Calls fn for the latest event of each ID that is not OK, by topic and ID. */
 void kap_each_alert(const struct kap_api *api, void (*fn)(void *ctx, const struct kap_event *ev), void *ctx);

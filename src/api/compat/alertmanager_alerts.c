@@ -170,6 +170,15 @@ static bool is_open_in(const struct kap_api *api, struct kap_str topic, struct k
     return kap_topics_state(api->topics, topic, ev->id, &state, NULL) && state.level != KAP_LEVEL_OK;
 }
 
+bool kap_api_is_alert_open(const struct kap_api *api, json_t *labels)
+{
+    struct kap_event *ev = kap_event_new();
+    ev->task = kap_json_get_str(labels, "alertname");
+    const bool is_open = is_open_in(api, kap_json_get_str(labels, "topic"), ev, labels);
+    kap_event_unref(ev);
+    return is_open;
+}
+
 /* Sets the topic, the ID and the tags. An open alert stays in its topic when handlers are defined or removed. */
 static void set_place(const struct kap_api *api, struct kap_event *ev, json_t *labels)
 {

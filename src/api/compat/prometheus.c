@@ -2,6 +2,7 @@
  * /api/v1/alerts, /api/v1/status/buildinfo; and /api/v1/query, as far as its test of a data source goes. */
 #include "api/compat/alertmanager.h"
 
+#include "api/v1/problem_checks.h"
 #include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -87,8 +88,11 @@ static void sort_in(void *ctx, const struct kap_event *ev)
     write_alert(&rule->j, ev);
 }
 
-static void write_rule(void *ctx, struct kap_str task)
+static void write_rule(void *ctx, const struct kap_task_input *in)
 {
+    const struct kap_str task = in->id;
+    KAP_AUTO_BUF struct kap_buf error = { 0 };
+    const bool fails = kap_problems_get_task_error(task, &error);
     const struct rules *r = ctx;
     struct kap_json *j = r->j;
     struct rule *rule = kap_map_get(r->by_task, task);
@@ -97,7 +101,9 @@ static void write_rule(void *ctx, struct kap_str task)
     write_text(j, KAP_STR("name"), task);
     write_text(j, KAP_STR("query"), KAP_STR(""));
     write_text(j, KAP_STR("state"), rule ? KAP_STR("firing") : KAP_STR("inactive"));
-    write_text(j, KAP_STR("health"), KAP_STR("ok"));
+    write_text(j, KAP_STR("health"), kap_str(fails ? "err" : in->presence == KAP_TASK_PRESENT ? "ok" : "unknown"));
+    if (fails)
+        write_text(j, KAP_STR("lastError"), kap_buf_str(&error));
     kap_json_member_i64(j, "duration", 0);
     kap_json_member_i64(j, "evaluationTime", 0);
     kap_json_member_time(j, "lastEvaluation", r->now_ns);
@@ -131,7 +137,7 @@ static void show_rules(void *ctx, struct kap_request *rq)
     kap_json_member_i64(&j, "interval", 0);
     kap_json_key(&j, "rules");
     kap_json_array(&j);
-    kap_tasks_each_running(api->tasks, write_rule, &r);
+    kap_tasks_each_enabled(api->tasks, write_rule, &r);
     kap_json_array_end(&j);
     kap_json_object_end(&j);
     kap_json_array_end(&j);
@@ -213,7 +219,7 @@ static void answer_query(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_prometheus[] = {
     { "GET", "//api/v1/alerts", show_alerts, KAP_FOR_API, 0 },
-    { "GET", "//api/v1/rules", show_rules, KAP_FOR_API, 0, "type" },
+    { "GET", "//api/v1/rules", show_rules, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "type" },
     { "GET", "//api/v1/status/buildinfo", show_build, KAP_FOR_API, 0 },
     { "GET", "//api/v1/query", answer_query, KAP_FOR_API, 0, "query time timeout limit" },
     { "POST", "//api/v1/query", answer_query, KAP_FOR_API | KAP_FOR_READERS, 0, "query time timeout limit" },

@@ -25,7 +25,6 @@
 #include <jansson.h>
 
 enum { NAMED = 3 };
-#define LOOK_EVERY_NS (10 * KAP_S)
 
 /* --- this member --- */
 
@@ -134,24 +133,6 @@ static void write_figures(const struct kap_api *api, const char *self, struct ka
     kap_json_object_end(j);
 }
 
-/* Looked for now and then only: with thousands of tasks it takes a while, and every page that is open asks. */
-static json_t *problems(const struct kap_api *api)
-{
-    static kap_mutex lock = KAP_MUTEX("console/figures");
-    static json_t *known;
-    static int64_t at_ns;
-    const int64_t now_ns = kap_clock_mono(api->clock);
-    kap_lock(&lock);
-    if (!known || now_ns - at_ns > LOOK_EVERY_NS) {
-        json_decref(known);
-        known = kap_problems_here(api);
-        at_ns = now_ns;
-    }
-    json_t *copy = json_deep_copy(known);
-    kap_unlock(&lock);
-    return copy;
-}
-
 /* What others compare with what they see: whom it reaches, and how many alerts are open. */
 static void add_view(const struct kap_api *api, json_t *own)
 {
@@ -186,7 +167,7 @@ static json_t *own_figures(const struct kap_api *api, const char *self)
     write_figures(api, self, &j);
     kap_json_object_end(&j);
     json_t *own = kap_json_tree_done(&j);
-    json_object_set_new(own, "problems", problems(api));
+    kap_problems_set_sentences(own);
     add_view(api, own);
     return own;
 }

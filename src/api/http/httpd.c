@@ -9,11 +9,13 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/processors.h"
 #include "base/pool.h"
 #include "base/thread.h"
 #include "base/timer.h"
 #include "base/version.h"
+#include "net/gossip/addr.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -648,6 +650,26 @@ static uint16_t port_of(int fd)
     return getsockname(fd, (struct sockaddr *)&sa, &n) == 0 ? ntohs(sa.sin6_port) : 0;
 }
 
+static bool is_on_loopback(int fd)
+{
+    struct sockaddr_storage sa = { 0 };
+    socklen_t n = sizeof sa;
+    if (getsockname(fd, (struct sockaddr *)&sa, &n) != 0)
+        return false;
+    const struct kap_swim_addr address = kap_gossip_addr_of((struct sockaddr *)&sa);
+    return kap_gossip_addr_is_loopback(&address);
+}
+
+static void warn_of_open_access(const struct kap_httpd *h)
+{
+    if (h->gate || is_on_loopback(h->listener))
+        return;
+    static const char text[] = "the API is open to other machines without a password, so they can change all tasks "
+                               "and handlers: set [http] auth-enabled, or a bind-address on 127.0.0.1";
+    kap_log(KAP_LOG_WARN, "http", text, kap_kv_s("address", h->address));
+    kap_problem_raise(KAP_PROBLEM_API_IS_OPEN, KAP_STR(""), "%s", text);
+}
+
 /* "host:port", "[v6]:port", ":port". */
 static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
 {
@@ -676,6 +698,7 @@ static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
     if (h->listener < 0)
         return kap_fail(err, KAP_EIO, "cannot listen on HTTP address %s: %s", h->address, strerror(error));
     h->port = port_of(h->listener);
+    warn_of_open_access(h);
     return KAP_OK;
 }
 

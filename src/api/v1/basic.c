@@ -1,5 +1,6 @@
 /* /ping, /health, /ready, /loglevel and other small ones. */
 #include "api/v1/resource.h"
+#include "api/v1/problem_checks.h"
 #include "base/activity.h"
 #include "base/json_member.h"
 #include "base/log.h"
@@ -60,24 +61,15 @@ static void health(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, why ? 503 : 200, NULL);
 }
 
-static void count_seeking(void *ctx, const struct kap_task_input *in)
-{
-    *(size_t *)ctx += in->presence == KAP_TASK_SEEKING;
-}
-
 /* Tasks are restored, and data is taken: also while the disk is full. */
 static void ready(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    size_t seeking = 0;
     struct kap_json j;
     KAP_AUTO_BUF struct kap_buf disk = { 0 };
     const bool full = kap_disk_problem(api->disk, &disk);
     KAP_AUTO_BUF struct kap_buf outside = { 0 };
-    const char *why = kap_api_is_waiting(api, false, &outside) ? outside.p : NULL;
-    kap_tasks_each_enabled(api->tasks, count_seeking, &seeking);
-    if (!why && seeking)
-        why = "tasks wait for their state";
+    const char *why = kap_api_is_unready(api, &outside) ? outside.p : NULL;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_cstr(&j, "status", why ? "not ready" : "ready");
@@ -177,6 +169,11 @@ const struct kap_route kap_routes_basic[] = {
     { "HEAD", "//health", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
     { "GET", "//ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
     { "HEAD", "//ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
+    { "GET", "//-/healthy", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY,
+      0 }, /* as Prometheus and Alertmanager have them */
+    { "HEAD", "//-/healthy", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
+    { "GET", "//-/ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
+    { "HEAD", "//-/ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
     { "POST", "/loglevel", set_log_level, KAP_FOR_API, 65536, NULL, "level", .audit = "level" },
     { "POST", "/sideload/reload", reload_sideload, KAP_FOR_API | KAP_ROUTE_WAITS, 65536 },
     { "GET", "/:routes", list_routes, KAP_FOR_API, 0 },

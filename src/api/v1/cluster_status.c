@@ -161,40 +161,18 @@ static void write_json(struct kap_json *j, const char *key, const json_t *value)
     free(text);
 }
 
-static void find_task_alerts(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
-{
-    *(bool *)ctx |= kap_str_is(topic, KAP_TASK_ALERTS_TOPIC);
-}
-
-/* What is no fault, and may become one. */
-static void write_warnings(const struct kap_api *api, const json_t *found, struct kap_json *j)
-{
-    bool has_handler = false;
-    kap_topics_each_handler(api->topics, find_task_alerts, &has_handler);
-    kap_json_key(j, "warnings");
-    kap_json_array(j);
-    for (size_t i = 0; i < json_array_size(found); i++)
-        kap_json_cstr(j, json_string_value(json_array_get(found, i)));
-    if (!has_handler && kap_tasks_count(api->tasks).enabled)
-        kap_json_cstr(j,
-                      "topic " KAP_TASK_ALERTS_TOPIC
-                      " has no handler: nobody is notified when a task cannot run (see docs/operation/monitoring.md)");
-    kap_json_array_end(j);
-}
-
 static void show_status(void *ctx, struct kap_request *rq)
 {
     static const struct kap_stats_form form = { stat_begin, stat_value, stat_end };
     const struct kap_api *api = ctx;
     struct pending pending = { false, 0 };
     struct kap_json j;
+    json_t *problems = kap_problems_gather(api, rq);
     if (kap_request_is_inner(rq)) {
-        json_t *own = kap_problems_own(api);
-        kap_reply_tree(rq, own);
-        json_decref(own);
+        kap_reply_tree(rq, problems);
+        json_decref(problems);
         return;
     }
-    json_t *problems = kap_problems(api, rq);
     const json_t *texts = json_object_get(problems, "problems");
     kap_api_each_stat(api, kap_request_server(rq), &form, &pending);
     kap_reply_json(rq, &j);
@@ -206,7 +184,8 @@ static void show_status(void *ctx, struct kap_request *rq)
     write_json(&j, "handlers", json_object_get(problems, "handlers"));
     write_json(&j, "problems", texts);
     write_json(&j, "certificates", json_object_get(problems, "certificates"));
-    write_warnings(api, json_object_get(problems, "warnings"), &j);
+    write_json(&j, "warnings", json_object_get(problems, "warnings"));
+    write_json(&j, "problem-list", json_object_get(problems, "problem-list"));
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
     json_decref(problems);

@@ -1,4 +1,4 @@
-/* Problems that an operator should check, as this member finds them. Threads: any that may wait. */
+/* The list of problems (base/problems.h) as the API shows it. The results are the caller's. Threads: any that may wait. */
 #ifndef KAP_API_V1_PROBLEMS_H
 #define KAP_API_V1_PROBLEMS_H
 
@@ -6,14 +6,13 @@
 
 #include <jansson.h>
 
-/* Everything that is wrong, in "problems", a sentence each, and the handlers that do not get rid of their alerts in
- * "handlers". What only happens while things settle (a definition on its way, a task that fetches its state) is waited for
- * for some seconds: it counts when it stays. Also "warnings", and the "certificates" of this member. The caller's. */
-json_t *kap_problems(const struct kap_api *api, struct kap_request *rq);
-/* What is wrong with this member alone, without waiting: a sentence each. The caller's. */
-json_t *kap_problems_here(const struct kap_api *api);
-/* The same without how it finds the others, for others that ask: "problems", "handlers", "data-comes", and "missed", what is a
- * problem only if data come to any member. The caller's. */
-json_t *kap_problems_own(const struct kap_api *api);
+/* Runs the checks, and returns the problems of all members: as objects in "problem-list", and as sentences in "problems"
+ * and "warnings". Also the "handlers" that accept no alerts, and the "certificates" of this member. It waits some
+ * seconds for what may pass, such as a task that fetches its state. Another member gets only this member's part, at once. */
+json_t *kap_problems_gather(const struct kap_api *api, struct kap_request *rq);
+/* Sets "problems" and "warnings" of `object` to the sentences of this member. Runs no check. */
+void kap_problems_set_sentences(json_t *object);
+/* The number of problems of each kind that has any. */
+void kap_problems_write_stats(struct kap_stat_writer *w);
 
 #endif

@@ -41,10 +41,12 @@ size_t kap_cluster_list_topic_members(struct kap_cluster *c, struct kap_str topi
 size_t kap_cluster_list_task_members(struct kap_cluster *c, struct kap_str task, kap_uuid *ret, size_t max);
 /* How this member finds the others: members of the object that is open. */
 void kap_cluster_write_status(struct kap_cluster *c, struct kap_json *j);
-/* Problems that an operator should check, a sentence each: `own`, those of this member, else those that it sees
- * at the others. `may_pass`: it may occur for a moment without a fault. */
-void kap_cluster_each_problem(struct kap_cluster *c, bool own, void (*fn)(void *ctx, const char *text, bool may_pass),
-                              void *ctx);
+struct kap_cluster_check {
+    bool may_pass;           /* one of the problems may occur for a moment without a fault */
+    int64_t clock_spread_ns; /* the clocks of two members differ by so much at most */
+};
+/* Raises the problems (base/problems.h) of members and of joining. A periodic check rarely calls the observers. */
+struct kap_cluster_check kap_cluster_raise_problems(struct kap_cluster *c, bool is_periodic);
 int kap_cluster_get_rpc_port(struct kap_cluster *c); /* of this member; any thread */
 /* What is to be known where definitions are changed: a clock that is off. False: nothing. */
 bool kap_cluster_get_clock_warning(struct kap_cluster *c, char *ret, size_t size);

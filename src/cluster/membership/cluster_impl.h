@@ -134,8 +134,8 @@ void kap_cluster_join_setup(const struct kap_cluster *c, struct kap_members_conf
 /* Do two versions of a definition differ only in their times and history? */
 bool kap_cluster_says_the_same(const struct kap_catalog_entry *a, const struct kap_catalog_entry *b);
 /* Addresses of gossip-join where members of no or another cluster answer. Any thread but the loop's. */
-void kap_cluster_observer_problems(struct kap_cluster *c, void (*fn)(void *ctx, const char *text, bool may_pass),
-                                   void *ctx);
+void kap_cluster_observer_problems(struct kap_cluster *c, bool is_periodic,
+                                   void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx);
 /* cluster_catalog.c */
 enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error *err);
 /* cluster_address.c: where others reach this member */

@@ -8,8 +8,9 @@
 
 #include <jansson.h>
 
-#define LOOK_NS (2 * KAP_S)        /* for all addresses of gossip-join together */
-#define LOOK_AGAIN_NS (30 * KAP_S) /* at one of them */
+#define LOOK_NS (2 * KAP_S)              /* for all addresses of gossip-join together */
+#define LOOK_AGAIN_NS (30 * KAP_S)       /* at one of them */
+#define LOOK_RARELY_NS (10 * KAP_MINUTE) /* the same when no operator asks, as an agent of Serf logs each request */
 
 /* ---- what definitions say ---- */
 
@@ -107,13 +108,13 @@ static void look_at(struct kap_str address, struct kap_cluster_observed *o)
     json_decref(who);
 }
 
-static struct kap_cluster_observed observed(struct kap_cluster *c, size_t i, struct kap_str address)
+static struct kap_cluster_observed observed(struct kap_cluster *c, size_t i, struct kap_str address, int64_t again_ns)
 {
     const int64_t now_ns = kap_clock_mono(c->opts.clock);
     kap_lock(&c->lock);
     struct kap_cluster_observed o = c->observed[i];
     kap_unlock(&c->lock);
-    if (o.at_ns && now_ns - o.at_ns < LOOK_AGAIN_NS)
+    if (o.at_ns && now_ns - o.at_ns < again_ns)
         return o;
     look_at(address, &o);
     o.at_ns = now_ns;
@@ -123,8 +124,8 @@ static struct kap_cluster_observed observed(struct kap_cluster *c, size_t i, str
     return o;
 }
 
-void kap_cluster_observer_problems(struct kap_cluster *c, void (*fn)(void *ctx, const char *text, bool may_pass),
-                                   void *ctx)
+void kap_cluster_observer_problems(struct kap_cluster *c, bool is_periodic,
+                                   void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx)
 {
     const struct kap_config_cluster *config = kap_config_section(c->opts.config, "cluster");
     const int64_t end_ns = kap_clock_mono(c->opts.clock) + LOOK_NS;
@@ -133,7 +134,7 @@ void kap_cluster_observer_problems(struct kap_cluster *c, void (*fn)(void *ctx, 
         const struct kap_address parts = kap_address_split(address);
         if (!parts.has_port || kap_clock_mono(c->opts.clock) > end_ns)
             continue;
-        const struct kap_cluster_observed o = observed(c, i, address);
+        const struct kap_cluster_observed o = observed(c, i, address, is_periodic ? LOOK_RARELY_NS : LOOK_AGAIN_NS);
         struct seen s = { .c = c, .id = kap_str(o.id) };
         if (!o.id[0] || !kap_loop_call(c->opts.loop, find_on_loop, &s) || s.belongs)
             continue;

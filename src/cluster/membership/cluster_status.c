@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/version.h"
 #include "base/timeouts.h"
 #include "protocol/members/keyring.h"
@@ -16,8 +17,9 @@ struct look {
     struct kap_cluster *c;
     struct kap_json *j;
     void (*observer)(void *ctx, const struct kap_listed_observer *o);
-    void (*problem)(void *ctx, const char *text, bool may_pass);
     void *ctx;
+    struct kap_cluster_check found;
+    struct kap_buf outside; /* the sentences about servers that have not joined */
 };
 
 /* --- observers --- */
@@ -167,15 +169,18 @@ void kap_cluster_write_status(struct kap_cluster *c, struct kap_json *j)
 enum { DETOURS = 3 };
 #define SETTLE_NS (30 * KAP_S) /* after which definitions have reached every member that is well */
 
-static void report(struct look *l, bool may_pass, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-static void report(struct look *l, bool may_pass, const char *fmt, ...)
+static void report(struct look *l, enum kap_problem_kind kind, const struct kap_member_info *m, bool may_pass,
+                   const char *fmt, ...) __attribute__((format(printf, 5, 6)));
+static void report(struct look *l, enum kap_problem_kind kind, const struct kap_member_info *m, bool may_pass,
+                   const char *fmt, ...)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     va_list ap;
     va_start(ap, fmt);
     kap_buf_vaddf(&b, fmt, ap);
     va_end(ap);
-    l->problem(l->ctx, b.p ? b.p : "", may_pass);
+    kap_problem_raise(kind, m ? m->rpc_address : KAP_STR(""), "%s", b.p);
+    l->found.may_pass |= may_pass;
 }
 
 /* " for 43s", of gossip's status. */
@@ -200,16 +205,17 @@ static void report_gone(struct look *l, const struct kap_member_info *m, const c
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     add_time(c, seen, &time);
     if (strcmp(status, "left") == 0)
-        report(l, false, "member %s (%.*s) is left%s: it was stopped", m->id, KAP_STR_ARG(m->rpc_address),
-               time.p ? time.p : "");
+        report(l, KAP_PROBLEM_MEMBER_STOPPED, m, false, "member %s (%.*s) is left%s: it was stopped", m->id,
+               KAP_STR_ARG(m->rpc_address), time.p ? time.p : "");
     else if (linked)
-        report(l, begins || strcmp(status, "failed") != 0,
+        report(l, KAP_PROBLEM_MEMBER_DEGRADED, m, begins || strcmp(status, "failed") != 0,
                "member %s (%.*s) answers by RPC, but gossip does not reach it%s: is its port %.*s blocked, UDP or TCP?",
                m->id, KAP_STR_ARG(m->rpc_address), time.p ? time.p : "",
                KAP_STR_ARG(kap_address_split(m->gossip_address).port));
     else
-        report(l, begins || strcmp(status, "failed") != 0, "member %s (%.*s) is %s%s: it does not answer", m->id,
-               KAP_STR_ARG(m->rpc_address), status, time.p ? time.p : "");
+        report(l, KAP_PROBLEM_MEMBER_DOWN, m, begins || strcmp(status, "failed") != 0,
+               "member %s (%.*s) is %s%s: it does not answer", m->id, KAP_STR_ARG(m->rpc_address), status,
+               time.p ? time.p : "");
 }
 
 /* Its messages are refused here, or ours there. False: no such member answers now. */
@@ -219,7 +225,7 @@ static bool report_other_protocol(struct look *l, const struct kap_member_info *
     if (!kap_rpc_net_version(l->c->rpc, kap_str(m->id), &v) || v.protocol != 0)
         return false;
     report(
-        l, false,
+        l, KAP_PROBLEM_MEMBER_DOWN, m, false,
         "member %s (%.*s) runs Kapacitor %s with version %u of the protocol between members, this one runs " KAP_VERSION
         " with versions %d to %d: they do not work together; see docs/operation/upgrade.md",
         m->id, KAP_STR_ARG(m->rpc_address), v.program, v.max, KAP_RPC_PROTOCOL_MIN, KAP_RPC_PROTOCOL_MAX);
@@ -236,29 +242,29 @@ static void member_problems(struct look *l, const struct kap_member_info *m)
     const struct kap_cluster_link *link = kap_cluster_link_of(c, kap_str(m->id));
     struct kap_rpc_version version;
     if (!linked && link && link->refusal[0])
-        report(l, false, "there is no RPC connection to member %s (%.*s): %s", m->id, KAP_STR_ARG(m->rpc_address),
-               link->refusal);
+        report(l, KAP_PROBLEM_MEMBER_DOWN, m, false, "there is no RPC connection to member %s (%.*s): %s", m->id,
+               KAP_STR_ARG(m->rpc_address), link->refusal);
     else if (strcmp(status, "alive") != 0)
         report_gone(l, m, status, linked);
     else if (!linked && report_other_protocol(l, m))
         return;
     else if (!linked)
-        report(l, kap_clock_mono(c->opts.clock) < kap_cluster_link_due(c, m->id),
+        report(l, KAP_PROBLEM_MEMBER_DOWN, m, kap_clock_mono(c->opts.clock) < kap_cluster_link_due(c, m->id),
                "member %s (%.*s) gossips, but there is no RPC connection to it: is port %.*s blocked (TCP)?", m->id,
                KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->rpc_address).port));
     else if (kap_rpc_net_version(c->rpc, kap_str(m->id), &version) && version.protocol < KAP_RPC_PROTOCOL_ONE_LOG)
-        report(l, false,
+        report(l, KAP_PROBLEM_MEMBER_DOWN, m, false,
                "member %s (%.*s) runs Kapacitor %s: this member takes no input and sends no alerts until that one is "
                "upgraded",
                m->id, KAP_STR_ARG(m->rpc_address), version.program);
     else if (seen && seen->detours >= DETOURS)
-        report(l, false,
+        report(l, KAP_PROBLEM_MEMBER_DEGRADED, m, false,
                "member %s (%.*s) gets no gossip from this one directly, or does not answer it: is port %.*s blocked "
                "(UDP)?",
                m->id, KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->gossip_address).port));
     if (lags)
-        report(l, true, "member %s (%.*s) lacks %llu changes of definitions", m->id, KAP_STR_ARG(m->rpc_address),
-               (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));
+        report(l, KAP_PROBLEM_MEMBER_DEGRADED, m, true, "member %s (%.*s) lacks %llu changes of definitions", m->id,
+               KAP_STR_ARG(m->rpc_address), (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));
 }
 
 #define CLOCK_NS (10 * KAP_S)
@@ -307,12 +313,14 @@ static void clock_problems(struct look *l)
     const struct kap_cluster *c = l->c;
     KAP_AUTO_BUF struct kap_buf own = { 0 };
     if (own_clock(c, &own))
-        report(l, false, "%s", own.p);
+        report(l, KAP_PROBLEM_CLOCKS_DIFFER, kap_members_count(c->members) > 2 ? kap_members_at(c->members, 0) : NULL,
+               false, "%s", own.p);
     for (size_t i = 1; i < kap_members_count(c->members) && kap_members_count(c->members) > 2; i++) {
         const struct kap_member_info *m = kap_members_at(c->members, i);
         KAP_AUTO_BUF struct kap_buf off = { 0 };
         if (clock_is_off(c, m->id, &off))
-            report(l, false, "the clock of member %s (%.*s) is %s those of the others: correct it", m->id,
+            report(l, KAP_PROBLEM_CLOCKS_DIFFER, m, false,
+                   "the clock of member %s (%.*s) is %s those of the others: correct it", m->id,
                    KAP_STR_ARG(m->rpc_address), off.p);
     }
 }
@@ -338,35 +346,51 @@ bool kap_cluster_get_clock_warning(struct kap_cluster *c, char *ret, size_t size
     return any;
 }
 
+static int64_t measure_clock_spread(const struct kap_cluster *c)
+{
+    int64_t least_ns = 0, most_ns = 0;
+    for (size_t i = 0; i < kap_members_count(c->members); i++) {
+        const int64_t ahead_ns = kap_catalog_clock_ahead(c->catalog, kap_str(kap_members_at(c->members, i)->id));
+        least_ns = KAP_MIN(least_ns, ahead_ns);
+        most_ns = KAP_MAX(most_ns, ahead_ns);
+    }
+    return most_ns - least_ns;
+}
+
+static void note_outsider(void *ctx, const char *text, bool may_pass)
+{
+    struct look *l = ctx;
+    kap_buf_addf(&l->outside, "%s%s", l->outside.n ? "; " : "", text);
+    l->found.may_pass |= may_pass;
+}
+
 static void problems_on_loop(void *arg)
 {
     struct look *l = arg;
     struct kap_cluster *c = l->c;
+    const struct kap_member_info *self = kap_members_at(c->members, 0);
     for (size_t i = 1; i < kap_members_count(c->members); i++)
         member_problems(l, kap_members_at(c->members, i));
     clock_problems(l);
-    kap_members_join_problems(c->members, kap_clock_mono(c->opts.clock), l->problem, l->ctx);
+    l->found.clock_spread_ns = measure_clock_spread(c);
+    kap_members_join_problems(c->members, kap_clock_mono(c->opts.clock), note_outsider, l);
     if (kap_members_initialized(c->members) && !kap_swim_enabled(kap_gossip_core(c->gossip)))
-        report(l, true, "this member does not gossip: it has no key, or no address that others reach ('%s')",
+        report(l, KAP_PROBLEM_MEMBER_DEGRADED, self, true,
+               "this member does not gossip: it has no key, or no address that others reach ('%s')",
                c->gossip_address.p);
+    else if (kap_catalog_stats(c->catalog).unstored && !kap_problem_is_open(KAP_PROBLEM_DISK_FAILS, KAP_STR("")))
+        report(l, KAP_PROBLEM_MEMBER_DEGRADED, self, true, "definitions cannot be stored here: is the disk full?");
 }
 
-static void own_problems_on_loop(void *arg)
+struct kap_cluster_check kap_cluster_raise_problems(struct kap_cluster *c, bool is_periodic)
 {
-    struct look *l = arg;
-    if (l->c->standing == KAP_CLUSTER_EXCLUDED || l->c->standing == KAP_CLUSTER_INCOMPLETE)
-        report(l, l->c->standing == KAP_CLUSTER_INCOMPLETE, "not ready, and takes no data: %s", l->c->why_waiting);
-    if (kap_catalog_stats(l->c->catalog).unstored)
-        report(l, true, "definitions cannot be stored here: is the disk full?");
-}
-
-void kap_cluster_each_problem(struct kap_cluster *c, bool own, void (*fn)(void *ctx, const char *text, bool may_pass),
-                              void *ctx)
-{
-    struct look l = { .c = c, .problem = fn, .ctx = ctx };
-    kap_loop_call(l.c->opts.loop, own ? own_problems_on_loop : problems_on_loop, &l);
-    if (!own)
-        kap_cluster_observer_problems(l.c, fn, ctx);
+    struct look l = { .c = c };
+    kap_cluster_observer_problems(c, is_periodic, note_outsider, &l);
+    kap_loop_call(c->opts.loop, problems_on_loop, &l);
+    if (l.outside.n)
+        kap_problem_raise(KAP_PROBLEM_JOIN_FAILS, KAP_STR(""), "%s", l.outside.p);
+    kap_buf_done(&l.outside);
+    return l.found;
 }
 
 /* --- gossip keys --- */

@@ -1,5 +1,5 @@
 sources += files(
     'heartbeat.c',
     'heartbeat_data.c',
-    'task_alerts.c',
+    'monitor.c',
 )

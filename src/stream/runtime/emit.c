@@ -399,6 +399,7 @@ void kap_shard_barrier(struct kap_shard *s, struct kap_node *to, const struct ka
 
 void kap_shard_answered(struct kap_shard *s, struct kap_node *query, int64_t time_ns)
 {
+    kap_counter_add(&query->answers, 1);
     if (!query->run->answered)
         return;
     enter(s);

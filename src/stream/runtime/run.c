@@ -215,6 +215,7 @@ static void begin_stats(const struct kap_node *n, int64_t **counters, struct kap
     *ret = (struct kap_node_stats){
         .node = n->gn,
         .avg_exec_time_ns = kap_counter_get(&n->avg_exec_ns),
+        .answers = kap_counter_get(&n->answers),
         .counter_names = n->run->counters,
         .ncounters = n->ncounters,
         .counters = *counters,

@@ -97,7 +97,7 @@ struct kap_node {
     struct kap_map *timers;
     struct kap_log_limit told;       /* log lines about errors */
     struct kap_node_reason *reasons; /* KAP_REASONS_ALL of them; NULL: none yet */
-    kap_counter errors, cardinality, bytes, avg_exec_ns, cpu_ns;
+    kap_counter errors, answers, cardinality, bytes, avg_exec_ns, cpu_ns;
     int64_t timed_ns, timed_calls; /* in the message that is being timed */
     size_t ncounters;
     kap_counter *counters;

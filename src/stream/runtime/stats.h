@@ -16,6 +16,7 @@ struct kap_edge_stats {
 struct kap_node_stats {
     const struct kap_graph_node *node;
     int64_t avg_exec_time_ns, collected, emitted, errors, working_cardinality;
+    int64_t answers;                  /* of a query node: its queries that succeeded, with or without rows */
     int64_t bytes;                    /* memory charged to the node */
     int64_t cpu_ns;                   /* processor time, estimated by sampling */
     const char *const *counter_names; /* the node's own, ncounters; sorted as the node lists them */

@@ -149,7 +149,7 @@ export function Cluster() {
   // The same problem at several members is one; IDs say little to people.
   const problems = new Map<string, string[]>()
   for (const m of members)
-    for (const p of m.problems ?? []) {
+    for (const p of [...(m.problems ?? []), ...(m.warnings ?? [])]) {
       const text = members.reduce((t, o) => t.replaceAll(o.id, nameOf(o)), p)
       problems.set(text, [...(problems.get(text) ?? []), nameOf(m)])
     }

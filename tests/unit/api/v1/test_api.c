@@ -6,7 +6,7 @@
 #include "api/v1/api.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/membership/cluster_api.h"
-#include "server/monitor/task_alerts.h"
+#include "server/monitor/monitor.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "stream/engine/engine.h"
@@ -197,12 +197,12 @@ TEST(a_bad_write_is_a_line_of_text)
 }
 
 /* What comes to a task, and the level of its alert a minute later. NULL: there is no alert. */
-static void look_after(struct kap_task_alerts *a, const char *lines, const char *level)
+static void look_after(struct kap_monitor *a, const char *lines, const char *level)
 {
     CALLS(port, "POST", BASE "/write?db=d&rp=r", NULL, lines, 204, "");
     kap_engine_drain(api.engine);
     skipped_ns += 61 * KAP_S;
-    kap_task_alerts_look(a, kap_clock_wall(&test_clock));
+    kap_monitor_update_alerts(a);
     assert_true(kap_alerts_await_commands(api.alerts));
     assert_true(kap_alerts_await_logged(api.alerts));
     if (level)
@@ -213,7 +213,7 @@ static void look_after(struct kap_task_alerts *a, const char *lines, const char 
 
 TEST(a_task_at_which_all_points_fail_is_an_alert)
 {
-    struct kap_task_alerts *a = kap_task_alerts_idle(&api);
+    struct kap_monitor *a = kap_monitor_new(&api);
     check_json("POST", BASE "/tasks",
                "{\"id\": \"e\", \"status\": \"enabled\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}],"
                " \"script\": \"stream|from().measurement('e')|eval(lambda: \\\"n\\\" + 1.0).as('x')\"}",
@@ -225,7 +225,7 @@ TEST(a_task_at_which_all_points_fail_is_an_alert)
     look_after(a, "e n=1 5\n", "\"OK\"");
     look_after(a, "e n=1 6\n", "\"OK\"");
     check_json("GET", BASE "/alerts/topics/kapacitor", NULL, 200, "collected", "2");
-    kap_task_alerts_free(a);
+    kap_monitor_free(a);
     CALLS(port, "DELETE", BASE "/tasks/e", NULL, NULL, 204, "");
 }
 

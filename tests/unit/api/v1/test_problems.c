@@ -1,6 +1,7 @@
 /* What `kapacitor-ctl status` says of tasks and their data, on a clock that the test moves. */
 #include "api/member.h"
 
+#include "api/v1/problem_checks.h"
 #include "api/v1/problems.h"
 #include "base/duration.h"
 #include "base/log.h"
@@ -45,6 +46,7 @@ static int start(void **cmocka_state)
     api = member.api;
     api.clock = &test_clock;
     api.started_ns = now_ns;
+    kap_problems_reset(&test_clock);
     const struct kap_engine_options engine = { .workers = 1, .services = &services, .clock = &test_clock };
     OK(kap_engine_new(&engine, &api.engine, &err), &err);
     const struct kap_tasks_options tasks = {
@@ -83,13 +85,23 @@ static void write_point(const char *measurement)
     kap_engine_drain(api.engine);
 }
 
+static json_t *list_problems(void)
+{
+    json_t *object = json_object();
+    (void)kap_problems_run_checks(&api, false);
+    kap_problems_set_sentences(object);
+    json_t *problems = json_incref(json_object_get(object, "problems"));
+    json_decref(object);
+    return problems;
+}
+
 /* One point of each measurement every so many seconds; all is well in each of them. */
 static void feed(const char *const *measurements, int every, int seconds)
 {
     for (int s = 0; s < seconds; s++, now_ns += KAP_S) {
         for (size_t i = 0; measurements[i] && s % every == 0; i++)
             write_point(measurements[i]);
-        json_t *problems = kap_problems_here(&api);
+        json_t *problems = list_problems();
         if (json_array_size(problems))
             fail_msg("second %d of %d: %s", s, seconds, json_string_value(json_array_get(problems, 0)));
         json_decref(problems);
@@ -99,7 +111,7 @@ static void feed(const char *const *measurements, int every, int seconds)
 /* The only problem; "": there is none. */
 static void says(const char *want)
 {
-    json_t *problems = kap_problems_here(&api);
+    json_t *problems = list_problems();
     const char *first = json_string_value(json_array_get(problems, 0));
     assert_string_equal(first ? first : "", want);
     assert_int_equal(json_array_size(problems), *want != '\0');

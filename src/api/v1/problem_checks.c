@@ -1,0 +1,175 @@
+#include "api/v1/problem_checks.h"
+
+#include "api/v1/ask.h"
+#include "base/gotime.h"
+#include "base/json_member.h"
+#include "base/quarantine.h"
+#include "base/shadow.h"
+#include "config/certificates.h"
+#include "inputs/log/log.h"
+#include "net/influxdb/queues.h"
+#include "storage/damage.h"
+#include "storage/disk.h"
+#include "tasks/task.h"
+
+#define BEHIND_NS (60 * KAP_S) /* an InfluxDB may be away that long */
+#define EXPIRES_SOON_S (14 * 24 * 3600)
+
+struct check {
+    const struct kap_api *api;
+    bool may_pass;
+    bool asks_members;
+    kap_uuid self;
+    const char *why_unready; /* of this member; NULL: it is ready */
+    struct kap_member_answers answers;
+};
+
+/* --- readiness --- */
+
+static void count_seeking(void *ctx, const struct kap_task_input *in)
+{
+    *(size_t *)ctx += in->presence == KAP_TASK_SEEKING;
+}
+
+bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why)
+{
+    size_t seeking = 0;
+    if (kap_api_is_waiting(api, false, why))
+        return true;
+    kap_tasks_each_enabled(api->tasks, count_seeking, &seeking);
+    if (seeking)
+        kap_buf_adds(why, "tasks wait for their state");
+    return seeking > 0;
+}
+
+static void name_seeking_task(void *ctx, const struct kap_task_input *in)
+{
+    struct kap_buf *example = ctx;
+    if (in->presence == KAP_TASK_SEEKING && example->n == 0)
+        kap_buf_addf(example, " (task %.*s is warming)", KAP_STR_ARG(in->id));
+}
+
+static void raise_unready(struct check *c, const struct kap_listed_member *m, const char *why)
+{
+    kap_problem_raise(KAP_PROBLEM_MEMBER_NOT_READY, m->rpc_address, "member %.*s (%.*s) is not ready: %s",
+                      KAP_STR_ARG(m->id), KAP_STR_ARG(m->rpc_address), why);
+    c->may_pass = true;
+}
+
+static void check_member(void *ctx, const struct kap_listed_member *m)
+{
+    struct check *c = ctx;
+    if (c->why_unready && kap_str_is(m->id, c->self))
+        raise_unready(c, m, c->why_unready);
+    for (size_t i = 0; i < c->answers.n; i++) {
+        const struct kap_member_answer *a = &c->answers.v[i];
+        if (a->status != 503 || a->body.n == 0 || !kap_str_is(m->id, a->member))
+            continue;
+        json_t *body = json_loadb(a->body.p, a->body.n, 0, NULL);
+        raise_unready(c, m, kap_json_get_cstr(body, "message"));
+        json_decref(body);
+    }
+}
+
+static void find_unready_member(void *ctx, const struct kap_listed_member *m)
+{
+    struct check *c = ctx;
+    c->asks_members |= !kap_str_is(m->id, c->self) && kap_problem_is_open(KAP_PROBLEM_MEMBER_NOT_READY, m->rpc_address);
+}
+
+/* A member that is not ready may be unable to send an alert, so the others ask it. A request waits for their answers only
+ * to learn whether a known problem has ended. */
+static void check_readiness(struct check *c)
+{
+    const struct kap_api *api = c->api;
+    KAP_AUTO_BUF struct kap_buf why = { 0 }, example = { 0 };
+    kap_uuid cluster;
+    kap_cluster_get_ids(api->cluster, cluster, c->self);
+    if (!c->asks_members)
+        kap_cluster_each_member(api->cluster, find_unready_member, c);
+    if (c->asks_members)
+        c->answers = kap_ask_all(api, NULL, KAP_STR("/ready"), KAP_STR(""));
+    if (kap_api_is_unready(api, &why)) {
+        kap_tasks_each_enabled(api->tasks, name_seeking_task, &example);
+        kap_buf_add(&why, kap_buf_str(&example));
+        c->why_unready = why.p;
+    }
+    kap_cluster_each_member(api->cluster, check_member, c);
+    kap_member_answers_done(&c->answers);
+}
+
+/* --- the server and its files --- */
+
+static void check_queue(void *ctx, const struct kap_influxdb_queue *q)
+{
+    const struct check *c = ctx;
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    const int64_t behind_ns = q->came_ns ? kap_clock_wall(c->api->clock) - q->came_ns : 0;
+    if (!(q->behind || q->paused) || behind_ns < BEHIND_NS)
+        return;
+    kap_duration_format_go(&time, behind_ns / KAP_S * KAP_S);
+    const struct kap_str why = q->paused ? KAP_STR("its queue is paused") : q->error;
+    kap_problem_raise(KAP_PROBLEM_OUTPUT_WAITS, q->cluster,
+                      "%lld points wait here for InfluxDB %.*s, database %.*s, for %s: %.*s (kapacitor-ctl help queue)",
+                      (long long)q->points, KAP_STR_ARG(q->cluster), KAP_STR_ARG(q->db), time.p, KAP_STR_ARG(why));
+}
+
+static void check_certificate(void *ctx, const struct kap_certificate_expiry *e)
+{
+    const struct check *c = ctx;
+    const int64_t left_s = e->expires_s - kap_clock_wall(c->api->clock) / KAP_S;
+    KAP_AUTO_BUF struct kap_buf date = { 0 };
+    if (left_s > EXPIRES_SOON_S)
+        return;
+    kap_time_rfc3339nano(&date, KAP_MAX(e->expires_s, 0) * KAP_S);
+    kap_problem_raise(left_s > 0 ? KAP_PROBLEM_CERTIFICATE_EXPIRES : KAP_PROBLEM_CERTIFICATE_EXPIRED, kap_str(e->key),
+                      "the certificate %s (%s) %s at %s: replace it, and send SIGHUP", e->file, e->key,
+                      left_s > 0 ? "expires" : "has expired", date.p);
+}
+
+/* A report begins with the name of its file. */
+static void raise_damage(void *ctx, const char *text)
+{
+    kap_problem_raise(KAP_PROBLEM_FILE_DAMAGED, kap_strn(text, strcspn(text, " ")), "%s", text);
+}
+
+static void raise_crash(void *ctx, const struct kap_crash_notice *notice)
+{
+    kap_problem_raise(notice->work[0] ? KAP_PROBLEM_QUARANTINED : KAP_PROBLEM_SERVER_CRASHED, kap_str(notice->work),
+                      "%s", notice->text);
+}
+
+static void check_server(struct check *c)
+{
+    const struct kap_api *api = c->api;
+    KAP_AUTO_BUF struct kap_buf disk = { 0 }, input = { 0 };
+    if (kap_is_shadow())
+        kap_problem_raise(KAP_PROBLEM_SHADOW_MODE, KAP_STR(""),
+                          "this server runs in shadow mode: it sends no notifications and writes nothing outside its "
+                          "data folder");
+    if (kap_disk_problem(api->disk, &disk))
+        kap_problem_raise(KAP_PROBLEM_DISK_FAILS, KAP_STR(""), "%s", disk.p);
+    else if (api->input_log && kap_input_log_warning(api->input_log, &input))
+        kap_problem_raise(KAP_PROBLEM_INPUT_LOG_INCOMPLETE, KAP_STR(""), "%s", input.p);
+    kap_damage_each(raise_damage, NULL);
+    kap_crash_notices_each(raise_crash, NULL);
+    kap_certificates_each(api->certificates, check_certificate, c);
+    if (api->influxdb)
+        kap_influxdb_queues(api->influxdb, check_queue, c);
+}
+
+struct kap_cluster_check kap_problems_run_checks(const struct kap_api *api, bool is_periodic)
+{
+    const uint64_t mark = kap_problems_take_mark();
+    struct check c = { .api = api, .asks_members = is_periodic };
+    check_readiness(&c);
+    check_server(&c);
+    kap_problems_check_tasks(api);
+    kap_problems_check_handlers(api);
+    struct kap_cluster_check found = kap_cluster_raise_problems(api->cluster, is_periodic);
+    found.may_pass |= c.may_pass;
+    for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++)
+        if (kap_problem_types[kind].lasts_s == KAP_PROBLEM_POLLED)
+            kap_problems_end_older(kind, mark);
+    return found;
+}

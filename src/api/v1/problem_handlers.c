@@ -1,0 +1,121 @@
+/* The check of handlers and schedules: which of them do not get their alerts to anybody. */
+#include "api/v1/problem_checks.h"
+
+#include "alerts/state/table.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "cluster/alerts/alerts_api.h"
+#include "tasks/task.h"
+
+#define ALERT_NS (60 * KAP_S) /* how long a handler must have accepted nothing */
+enum { SEPARATE_MAX = 3 };    /* more handlers with one cause are one problem */
+
+struct failure {
+    const char *subject, *text;
+    const char *cause; /* the error, or else the name of the handler, which tells the kind of one in a script */
+    bool is_open, needs_alert;
+};
+
+struct failures {
+    const struct kap_api *api;
+    struct kap_arena *arena;
+    struct failure *v;
+    size_t n;
+};
+
+static const char *make_subject(const struct failures *all, struct kap_str topic, struct kap_str name)
+{
+    return kap_arena_printf(all->arena, "%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(name));
+}
+
+/* An alert about a handler of its own topic would keep itself open. */
+static void add_failure(struct failures *all, struct kap_str topic, struct kap_str handler, struct failure f)
+{
+    f.subject = make_subject(all, topic, handler);
+    if (kap_str_is(topic, KAP_TASK_ALERTS_TOPIC)) {
+        kap_problem_raise(KAP_PROBLEM_HANDLER_FAILS, kap_str(f.subject), "%s", f.text);
+        return;
+    }
+    f.text = kap_arena_strdup(all->arena, f.text);
+    f.cause = kap_arena_str(all->arena, f.cause[0] ? kap_str(f.cause) : handler).p;
+    f.is_open = kap_problem_is_open(KAP_PROBLEM_HANDLER_FAILS, kap_str(f.subject));
+    all->v = KAP_ARENA_ROOM(all->arena, all->v, all->n);
+    all->v[all->n++] = f;
+}
+
+static void note_stuck(void *ctx, const struct kap_stuck_handler *s)
+{
+    struct failures *all = ctx;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (s->for_ns < KAP_HANDLER_STUCK_NS)
+        return;
+    kap_buf_addf(&text, "handler %.*s of topic %.*s has taken no alerts from %.*s since ", KAP_STR_ARG(s->handler),
+                 KAP_STR_ARG(s->topic), KAP_STR_ARG(all->api->hostname));
+    kap_time_rfc3339nano(&text, (kap_clock_wall(all->api->clock) - s->for_ns) / KAP_S * KAP_S);
+    if (s->waiting) /* 0: another member delivers them now */
+        kap_buf_addf(&text, ", %zu wait there", s->waiting);
+    if (s->error[0])
+        kap_buf_addf(&text, ": %s", s->error);
+    add_failure(all, s->topic, s->handler,
+                (struct failure){ .text = text.p, .cause = s->error, .needs_alert = s->for_ns >= ALERT_NS });
+}
+
+static void note_unreached(void *ctx, const struct kap_unreached *u)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_unreached_text(u, &text);
+    if (u->why == KAP_UNREACHED_REFUSED) {
+        add_failure(ctx, u->topic, u->name, (struct failure){ .text = text.p, .cause = "", .needs_alert = true });
+        return;
+    }
+    const struct kap_str subject = kap_str(make_subject(ctx, u->topic, u->name));
+    kap_problem_raise(KAP_PROBLEM_NOBODY_REACHED, subject, "%s", text.p);
+    if (!kap_str_is(u->topic, KAP_TASK_ALERTS_TOPIC))
+        kap_problem_limit_delay(KAP_PROBLEM_NOBODY_REACHED, subject, 0);
+}
+
+static int compare_failures(const void *a, const void *b)
+{
+    const struct failure *x = a, *y = b;
+    const int order = strcmp(x->cause, y->cause);
+    return order ? order : x->is_open != y->is_open ? y->is_open - x->is_open : strcmp(x->subject, y->subject);
+}
+
+/* The first of many stands for all. Problems that are open already stay, as their end would be a false recovery. */
+static void raise_cause(const struct failure *v, size_t n)
+{
+    size_t raised = n <= SEPARATE_MAX ? n : 1;
+    while (raised < n && v[raised].is_open)
+        raised++;
+    for (size_t i = 0; i < raised; i++) {
+        if (i == 0 && raised < n)
+            kap_problem_raise(KAP_PROBLEM_HANDLER_FAILS, kap_str(v[i].subject),
+                              "%s; %zu more handlers fail in the same way, such as %s", v[i].text, n - raised,
+                              v[raised].subject);
+        else
+            kap_problem_raise(KAP_PROBLEM_HANDLER_FAILS, kap_str(v[i].subject), "%s", v[i].text);
+    }
+    for (size_t i = 0; i < n; i++)
+        if (v[i].needs_alert)
+            kap_problem_limit_delay(KAP_PROBLEM_HANDLER_FAILS, kap_str(v[i < raised ? i : 0].subject), 0);
+}
+
+void kap_problems_check_handlers(const struct kap_api *api)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct failures all = { api, arena };
+    kap_alerts_each_stuck_handler(api->alerts, note_stuck, &all);
+    kap_topics_each_unreached(api->topics, note_unreached, &all);
+    if (all.n)
+        qsort(all.v, all.n, sizeof *all.v, compare_failures);
+    for (size_t first = 0, end = 0; first < all.n; first = end) {
+        while (end < all.n && strcmp(all.v[end].cause, all.v[first].cause) == 0)
+            end++;
+        raise_cause(all.v + first, end - first);
+    }
+    if (!kap_topics_has_handlers(api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC)) && kap_tasks_count(api->tasks).enabled)
+        kap_problem_raise(
+            KAP_PROBLEM_NOT_MONITORED, KAP_STR(""),
+            "topic " KAP_TASK_ALERTS_TOPIC
+            " has no handler: nobody is notified when a task cannot run (see docs/operation/monitoring.md)");
+}

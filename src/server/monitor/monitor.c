@@ -1,0 +1,234 @@
+#include "server/monitor/monitor.h"
+
+#include "api/compat/alertmanager.h"
+#include "api/v1/problem_checks.h"
+#include "base/json_member.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/timer.h"
+
+#define ROUND_NS (5 * KAP_S)
+enum {
+    REPEAT_ROUNDS = 3,
+    /* An alert that no member repeats ends after this time. Kinds with a longer delay get that, as a restarted server
+     * also needs longer to find them again. */
+    LASTS_S = 60,
+    LASTS_MAX_S = 300,
+    ALERTS_MAX = 20, /* of one kind; further problems have one common alert */
+    NAMED_MAX = 5,
+};
+
+struct alert {
+    json_t *labels;
+    char *text;
+    int64_t starts_ns;
+    uint64_t round; /* the latest in which its problem was open */
+};
+
+struct kap_monitor {
+    const struct kap_api *api;
+    struct kap_map *alerts[KAP_PROBLEM_KINDS]; /* that this member has posted, by subject */
+    struct alert *common[KAP_PROBLEM_KINDS];
+    struct kap_timer timer;
+    /* The present round. */
+    uint64_t round;
+    int64_t now_ns, clock_spread_ns;
+    json_t *posts;
+};
+
+/* --- labels --- */
+
+static json_t *begin_labels(const char *name, const struct kap_problem_type *type)
+{
+    return json_pack("{s:s, s:s, s:s}", "alertname", name, "topic", KAP_TASK_ALERTS_TOPIC, "severity",
+                     type->severity == KAP_SEVERITY_CRITICAL ? "critical" : "warning");
+}
+
+static json_t *make_labels(const struct kap_monitor *m, const struct kap_listed_problem *p)
+{
+    const struct kap_problem_type *type = &kap_problem_types[p->kind];
+    const char *second_tag = strchr(type->tag, '/'), *second = strrchr(p->subject.p, '/');
+    json_t *labels = begin_labels(type->name, type);
+    if (type->scope == KAP_SCOPE_MEMBER)
+        json_object_set_new(labels, "host", kap_json_tree_str(m->api->hostname));
+    if (second_tag && second) {
+        json_object_setn_new(labels, type->tag, (size_t)(second_tag - type->tag),
+                             kap_json_tree_str(kap_strn(p->subject.p, (size_t)(second - p->subject.p))));
+        json_object_set_new(labels, second_tag + 1, kap_json_tree_str(kap_str(second + 1)));
+    } else if (type->tag[0]) {
+        json_object_set_new(labels, type->tag, kap_json_tree_str(p->subject));
+    }
+    return labels;
+}
+
+static json_t *make_common_labels(enum kap_problem_kind kind)
+{
+    if (kind == KAP_PROBLEM_TASK_FAILS)
+        return begin_labels("MoreTasksFail", &kap_problem_types[kind]);
+    json_t *labels = begin_labels("MoreProblems", &kap_problem_types[kind]);
+    json_object_set_new(labels, "problem", json_string(kap_problem_types[kind].name));
+    return labels;
+}
+
+/* --- one alert --- */
+
+/* `labels` is taken. */
+static struct alert *new_alert(json_t *labels, int64_t starts_ns)
+{
+    struct alert *a = KAP_NEW(struct alert);
+    *a = (struct alert){ .labels = labels, .starts_ns = starts_ns };
+    return a;
+}
+
+static void free_alert(struct alert *a)
+{
+    if (!a)
+        return;
+    json_decref(a->labels);
+    kap_free(a->text);
+    kap_free(a);
+}
+
+/* `lasts_ns` 0: the alert ends. */
+static void post_alert(const struct kap_monitor *m, const struct alert *a, int64_t lasts_ns)
+{
+    KAP_AUTO_FREE char *summary = kap_asprintf("%s%s", lasts_ns ? "" : "ended: ", a->text);
+    json_t *post = json_pack("{s:O, s:{s:o}}", "labels", a->labels, "annotations", "summary",
+                             kap_json_tree_str(kap_str(summary)));
+    kap_json_set_time(post, "startsAt", KAP_MIN(a->starts_ns, m->now_ns)); /* the clock may have been set back */
+    kap_json_set_time(post, "endsAt", m->now_ns + lasts_ns);
+    json_array_append_new(m->posts, post);
+}
+
+/* The leader compares the end with its own clock, which may be ahead. */
+static void keep_alert(const struct kap_monitor *m, enum kap_problem_kind kind, struct alert *a, const char *text)
+{
+    const int delay_s = kap_problem_types[kind].alert_s;
+    const int lasts_s = delay_s > LASTS_S && delay_s <= LASTS_MAX_S ? delay_s : LASTS_S;
+    const bool is_new = a->text == NULL;
+    kap_free(a->text);
+    /* Sentences say "here", except those about the handlers and schedules of a topic. */
+    a->text = json_object_get(a->labels, "of") ? kap_strdup(text)
+                                               : kap_asprintf("at %.*s: %s", KAP_STR_ARG(m->api->hostname), text);
+    a->round = m->round;
+    if (is_new)
+        kap_log(KAP_LOG_WARN, "monitor", "a problem has begun",
+                kap_kv_s("problem", kap_json_get_cstr(a->labels, "alertname")), kap_kv_s("text", text));
+    if (is_new || m->round % REPEAT_ROUNDS == 0)
+        post_alert(m, a, lasts_s * KAP_S + m->clock_spread_ns);
+}
+
+static void end_alert(const struct kap_monitor *m, struct alert *a)
+{
+    kap_log(KAP_LOG_INFO, "monitor", "a problem has ended",
+            kap_kv_s("problem", kap_json_get_cstr(a->labels, "alertname")), kap_kv_s("text", a->text));
+    post_alert(m, a, 0);
+    free_alert(a);
+}
+
+/* --- a round --- */
+
+/* An alert that is open is continued without the delay of its kind. Otherwise it would expire after a restart, and begin
+ * again. NULL: the problem has no alert of its own. */
+static struct alert *find_alert(const struct kap_monitor *m, const struct kap_listed_problem *p)
+{
+    struct alert *a = kap_map_get(m->alerts[p->kind], p->subject);
+    if (a || kap_map_len(m->alerts[p->kind]) >= ALERTS_MAX)
+        return a;
+    json_t *labels = make_labels(m, p);
+    if (!p->has_alert && !kap_api_is_alert_open(m->api, labels)) {
+        json_decref(labels);
+        return NULL;
+    }
+    a = new_alert(labels, m->now_ns);
+    kap_map_put(m->alerts[p->kind], p->subject, a);
+    return a;
+}
+
+static void update_kind(struct kap_monitor *m, enum kap_problem_kind kind, struct kap_problem_list list)
+{
+    KAP_AUTO_BUF struct kap_buf names = { 0 };
+    size_t more = 0;
+    for (size_t i = 0; i < list.n; i++) {
+        const struct kap_listed_problem *p = &list.v[i];
+        if (p->kind != kind)
+            continue;
+        struct alert *a = find_alert(m, p);
+        if (a)
+            keep_alert(m, kind, a, p->text.p);
+        else if (p->has_alert && more++ < NAMED_MAX)
+            kap_buf_addf(&names, "%s %s", names.n ? "," : "", p->subject.p);
+    }
+    if (more == 0)
+        return;
+    KAP_AUTO_FREE char *text = kap_asprintf("%zu more of %s:%s%s", more, kap_problem_types[kind].name, names.p,
+                                            more > NAMED_MAX ? ", .." : "");
+    if (!m->common[kind])
+        m->common[kind] = new_alert(make_common_labels(kind), m->now_ns);
+    keep_alert(m, kind, m->common[kind], text);
+}
+
+static void end_old_alerts(struct kap_monitor *m, enum kap_problem_kind kind)
+{
+    struct kap_str subject;
+    void *a;
+    for (size_t i = 0; kap_map_next(m->alerts[kind], &i, &subject, &a);)
+        if (((const struct alert *)a)->round != m->round)
+            end_alert(m, kap_map_del(m->alerts[kind], subject));
+    if (m->common[kind] && m->common[kind]->round != m->round)
+        end_alert(m, KAP_STEAL(m->common[kind]));
+}
+
+void kap_monitor_update_alerts(struct kap_monitor *m)
+{
+    m->clock_spread_ns = kap_problems_run_checks(m->api, true).clock_spread_ns;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_problem_list list = kap_problems_list(arena);
+    m->round++;
+    m->now_ns = kap_clock_wall(m->api->clock);
+    m->posts = json_array();
+    for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++) {
+        update_kind(m, kind, list);
+        end_old_alerts(m, kind);
+    }
+    kap_api_post_alerts(m->api, m->posts);
+    json_decref(KAP_STEAL(m->posts));
+}
+
+/* --- life --- */
+
+static int64_t run_round(void *monitor)
+{
+    kap_monitor_update_alerts(monitor);
+    return ROUND_NS;
+}
+
+struct kap_monitor *kap_monitor_new(const struct kap_api *api)
+{
+    struct kap_monitor *m = KAP_NEW(struct kap_monitor);
+    m->api = api;
+    for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++)
+        m->alerts[kind] = kap_map_new();
+    return m;
+}
+
+void kap_monitor_start(struct kap_monitor *m)
+{
+    kap_timer_start(&m->timer, "monitor", run_round, m, ROUND_NS);
+}
+
+void kap_monitor_free(struct kap_monitor *m)
+{
+    if (!m)
+        return;
+    kap_timer_stop(&m->timer);
+    for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++) {
+        void *a;
+        for (size_t i = 0; kap_map_next(m->alerts[kind], &i, NULL, &a);)
+            free_alert(a);
+        kap_map_free(m->alerts[kind]);
+        free_alert(m->common[kind]);
+    }
+    kap_free(m);
+}

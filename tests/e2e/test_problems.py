@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+"""Each kind of problem is caused on running servers. All views must show it, and its alert and its recovery must arrive.
+
+usage: test_problems.py BUILD
+"""
+import pathlib
+import re
+import sys
+import unittest
+from typing import NamedTuple
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import problem_cases  # noqa: E402
+from cluster import ROOT, SOAK, wait_for  # noqa: E402
+from problem_scene import CASES, Scene  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+MARGIN_S = 150  # beyond the times of the table: some causes must last before they are a problem
+
+
+class Kind(NamedTuple):
+    severity: str
+    alert: str
+    lasts: str
+
+    @property
+    def seconds(self):
+        return MARGIN_S + sum(int(s) for s in (self.alert, self.lasts) if s.isdigit())
+
+
+def read_kinds():
+    lines = re.findall(r'^KIND\((.*?)\)', (ROOT / 'src/base/problem_kinds.h').read_text(), re.M)
+    rows = [[cell.strip(' "') for cell in line.split(',')] for line in lines]
+    return {name: Kind(severity, alert, lasts) for _, name, _, _, severity, _, alert, lasts in rows}
+
+
+KINDS = read_kinds()
+
+
+class Kinds(unittest.TestCase):
+    tests_per_part = 1 if SOAK else 2
+
+    def test_each_kind_has_a_case_and_a_row_in_the_manual(self):
+        rows = re.findall(r'^\| `([A-Z]\w+)` \|', (ROOT / 'docs/operation/monitoring.md').read_text(), re.M)
+        self.assertCountEqual(rows, KINDS, 'rows of the manual')
+        self.assertCountEqual(CASES, KINDS, f'cases of {problem_cases.__name__}.py')
+
+    def check_views(self, scene, name):
+        kind, first = KINDS[name], scene.first
+        problem = wait_for('status has it', lambda: scene.list_problems(name), kind.seconds, every=1)[0]
+        self.assertEqual(problem['severity'], kind.severity.lower())
+        code, text = first.client('kapacitor-ctl', 'status', check=False)
+        label = 'Warning' if kind.severity == 'WARNING' else 'Problem'
+        self.assertRegex(text, rf'\n{label}: .* \[{name}\]\n')
+        self.assertEqual(code, 5 if '\nProblem: ' in text else 0)
+        reporter = next(m for m in scene.members if problem['members'][0].endswith(f':{m.http}'))
+        wait_for('the metric', lambda: re.search(rf'^kapacitor_problems_open{{.*problem="{name}".*}} [1-9]',
+                                                 reporter.request('GET', '/metrics')[1], re.M))
+        wait_for('the console has it', lambda: any(
+            re.sub(r'\d\w*', '', sentence)[:30] in re.sub(r'\d\w*', '', problem['text'])
+            for member in first.get('/cluster/figures')['members'] for sentence in member.get(f'{label.lower()}s', [])))
+
+    def play(self, name):
+        kind, case = KINDS[name], CASES[name]
+        level = 'CRITICAL' if kind.severity == 'CRITICAL' else 'WARNING'
+        with Scene(BUILD, case.members) as scene:
+            steps = case.play(scene)
+            tags = next(steps) or {}
+            if kind.alert != 'NEVER':
+                wait_for('the alert', lambda: scene.list_levels(name, tags), kind.seconds)
+            self.check_views(scene, name)
+            self.assertEqual(list(steps), [])
+            if kind.alert != 'NEVER':
+                wait_for('the recovery', lambda: 'OK' in scene.list_levels(name, tags), kind.seconds)
+            wait_for('it has left status', lambda: not scene.list_problems(name), kind.seconds, every=1)
+            self.assertEqual(scene.list_levels(name, tags), [] if kind.alert == 'NEVER' else [level, 'OK'])
+
+
+def add_test(name, case):
+    def test(self):
+        self.play(name)
+    test.features = getattr(case.play, 'features', ())
+    if SOAK or case.is_quick:
+        setattr(Kinds, f'test_{name}', test)
+
+
+for item in CASES.items():
+    add_test(*item)
+
+if __name__ == '__main__':
+    unittest.main(argv=[sys.argv[0], '-v'])
