@@ -21,6 +21,10 @@
 #define KAP_CUT_OFF_NS (60 * KAP_S)              /* its silence no longer means that this member may be cut off */
 #define KAP_RESPONSE_NS (5 * KAP_MINUTE)         /* the responses to its external calls are forgotten */
 
+/* ---- since the return of this member's network ---- */
+
+#define KAP_HEARD_AGAIN_NS (3 * KAP_S) /* the other members are heard by then */
+
 /* ---- since the last check of the lease ---- */
 
 #define KAP_LATE_NS KAP_S /* a delivery that leaves later may arrive after those of the next leader */

@@ -4,6 +4,7 @@
 #include "base/blocked.h"
 #include "base/mem.h"
 #include "base/shadow.h"
+#include "cluster/input/known.h"
 #include "config/tls.h"
 #include "server/backup.h"
 #include "server/notify.h"
@@ -143,6 +144,7 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
                                              .engine = d->engine,
                                              .data_dir = d->data_dir,
                                              .log = d->input_log,
+                                             .standby = d->services.standby,
                                              .stores_responses = d->services.api.alerts_are_stored,
                                              .task_redundancy = cluster->task_redundancy,
                                              .definitions = d->definitions,
@@ -173,9 +175,11 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     d->services.api.console_url = kap_alerts_console_url(d->alerts);
     const struct kap_config_alert *alert = kap_config_section(d->config, "alert");
     d->services.api.alerts_are_stored = alert->persist_topics;
-    const struct kap_standby_service_options standby = {
-        .cluster = d->cluster, .peers = d->peers, .influxdb = d->influxdb, .clock = &kap_clock_system
-    };
+    const struct kap_standby_service_options standby = { .cluster = d->cluster,
+                                                         .peers = d->peers,
+                                                         .influxdb = d->influxdb,
+                                                         .clock = &kap_clock_system,
+                                                         .doubt_ns = KAP_KNOWN_NS };
     kap_daemon_begin(d, KAP_PART_STANDBY);
     d->services.standby = kap_standby_service_new(&standby);
     kap_daemon_begin(d, KAP_PART_UDFS);

@@ -144,6 +144,14 @@ static void gave_state(void *ctx, struct kap_str task)
     kap_standby_service_gave_state(((struct kap_daemon *)ctx)->services.standby, task);
 }
 
+/* Without an input log the winner does not get the points behind the task's output. */
+static void gave_up_state(void *ctx, struct kap_str task)
+{
+    const struct kap_daemon *d = ctx;
+    if (d->input_log)
+        kap_standby_service_retract(d->services.standby, task);
+}
+
 static void before_removal(void *ctx, struct kap_str member)
 {
     struct kap_daemon *d = ctx;
@@ -288,6 +296,7 @@ void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options
     ret->drain = drain_alerts;
     ret->await_events = await_events;
     ret->gave_state = gave_state;
+    ret->gave_up_state = gave_up_state;
     ret->ctx = d;
 }
 

@@ -811,7 +811,54 @@ TEST_WITH(the_half_that_has_missed_a_write_loses, NULL, count_failures)
     }
 }
 
+/* Both sides get a write in each second. */
+TEST_WITH(one_member_with_most_points_wins_against_two, NULL, count_failures)
+{
+    for (int alone = 0; alone < 3; alone++) {
+        struct members *m = cluster_of(1, 3, MEMBERS_SUBSCRIPTION);
+        members_feed_locally(m, alone, 0, 200 * KAP_MS);
+        members_feed_locally(m, (alone + 1) % 3, 1, KAP_S);
+        members_run(m, 3 * KAP_S);
+        members_away(m, PART, alone, 20 * KAP_S);
+        members_run(m, 5 * KAP_S);
+        assert_int_equal(members_leader(m), alone);
+        judge(m, "one member has most points", 0);
+    }
+}
+
 /* ---- the clock ---- */
+
+/* Sets all clocks, and runs. Returns by how many seconds the latest entry is then ahead of the true time. */
+static struct members_latest_entry set_clocks(struct members *m, int64_t ahead_s, int64_t for_s)
+{
+    for (int i = 0; i < 3; i++)
+        sim_set_wall_offset(members_sim(m), i, ahead_s * KAP_S);
+    members_run(m, for_s * KAP_S);
+    const struct members_latest_entry e = members_latest_entry(m, (members_leader(m) + 1) % 3);
+    const int64_t before_ns = SIM_EPOCH_NS + members_sim(m)->now_ns - KAP_S / 2;
+    return (struct members_latest_entry){ (e.position_ns - before_ns) / KAP_S, (e.clock_ns - before_ns) / KAP_S };
+}
+
+TEST_WITH(a_step_of_the_clock_applies_at_once, NULL, count_failures)
+{
+    static const int64_t ahead_s[] = { 50, 45, 0 };
+    struct members *m = balanced(1, 3);
+    for (size_t i = 0; i < KAP_COUNT(ahead_s); i++)
+        assert_int_equal(set_clocks(m, ahead_s[i], 1).clock_ns, ahead_s[i]);
+    assert_true(set_clocks(m, -7200, 1).clock_ns < -7000);
+    assert_int_equal(set_clocks(m, 0, 1).clock_ns, 0);
+    judge(m, "steps of the clock", 50 * KAP_MS);
+}
+
+TEST_WITH(positions_follow_a_leap_only_when_it_has_lasted, NULL, count_failures)
+{
+    struct members *m = balanced(1, 3);
+    assert_int_equal(set_clocks(m, 7200, 50).position_ns, 0);
+    assert_int_equal(set_clocks(m, 0, 1).position_ns, 0);
+    assert_int_equal(set_clocks(m, 7200, 50).clock_ns, 0);
+    assert_int_equal(set_clocks(m, 7200, 12).clock_ns, 7200);
+    judge(m, "a leap of the clock", 50 * KAP_MS);
+}
 
 /* Each member leads in its turn. The cluster's clock follows a new leader's gradually. */
 TEST_WITH(clocks_differ, NULL, count_failures)

@@ -26,7 +26,7 @@ struct delivery {
     struct kap_delivery_key key;
     int event, handler, number;
     enum { WAITING, CONNECTING, LEFT } state;
-    int64_t since, born_ns;
+    int64_t since;
 };
 
 struct stored_event {
@@ -219,10 +219,9 @@ static void connect_to(struct later *l)
         return;
     }
     const struct kap_delivery_lease lease = kap_delivery_lease(n->core);
-    const struct kap_caution caution = { lease.careful_ns, lease.since_ns, lease.fresh_ns };
-    const int64_t wait = m->options.leaves_at_once
-                             ? 0
-                             : kap_reach_wait(&n->reach[del->handler], &caution, del->born_ns, m->sim->now_ns);
+    const struct kap_caution caution = { lease.careful_ns, lease.since_ns };
+    const int64_t wait = m->options.leaves_at_once ? 0
+                                                   : kap_reach_wait(&n->reach[del->handler], &caution, m->sim->now_ns);
     if (wait > 0 || (is_over(n) && !m->options.leaves_at_once)) {
         del->state = WAITING;
         then(del, n, KAP_MAX(wait, AGAIN_NS), attempt);
@@ -270,8 +269,7 @@ static void deliver(void *ctx, const struct kap_delivery_event *ev, struct kap_s
                               .key = ev->key,
                               .event = index_of(ev),
                               .handler = handler.p[1] - '0',
-                              .number = ++n->m->deliveries,
-                              .born_ns = ev->since_ns };
+                              .number = ++n->m->deliveries };
     n->queue = del;
     then(del, n, 200 * KAP_US, attempt);
 }
@@ -1107,6 +1105,7 @@ static void judge_event(const struct members *m, const struct event *e, struct m
     const int64_t given_at = m->points[e->point].given_at;
     if (e->is_false) {
         v->wrong++;
+        v->wrong_sent += e->first_at != 0;
         return;
     }
     v->events++;

@@ -56,6 +56,10 @@ struct kap_random *members_random(struct members *m);
 
 /* Each source gets a point every `every_ns`, for this time; the simulation continues. */
 void members_feed(struct members *m, int sources, int64_t every_ns, int64_t for_ns);
+/* An agent on the machine of that member writes one more source to it, also while it is cut off. Only with subscriptions. */
+void members_feed_locally(struct members *m, int member, int source, int64_t every_ns);
+/* Only its replica raises a CRITICAL event of this ID, as a `deadman` does for data that it lacks. */
+void members_raise_false(struct members *m, int member, int id);
 void members_end_feed(struct members *m);      /* no more points are made */
 void members_fill(struct members *m, int ids); /* each ID gets one event, within as many milliseconds */
 void members_tick(struct members *m, int member, bool is_looped); /* It proposes a write without points. */
@@ -139,6 +143,7 @@ struct members_verdict {
     struct members_input_verdict input;
     int events, lost, stale;
     int wrong;           /* events of a replica that an undisturbed server does not raise */
+    int wrong_sent;      /* those of them that have arrived */
     int twice, disorder; /* except what nobody can avoid.. */
     int repeated;        /* ..which is counted here */
     int differ;          /* states of members that differ from the leader's */

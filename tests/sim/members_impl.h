@@ -41,6 +41,7 @@ struct request {
     struct node *to;
     struct writer *writer; /* NULL: nobody waits for the answer */
     int64_t sent_at, pause_ns;
+    bool is_local; /* It needs no network. */
     size_t n;
     int points[];
 };

@@ -331,7 +331,7 @@ static void propose(struct node *n, struct request *r, const int *points, size_t
     const struct kap_str bytes = kap_strn((const char *)w->points, npoints * sizeof *points);
     w->w = (struct kap_delivery_write){ .bytes = bytes,
                                         .digest = kap_str_hash(bytes) << 1 | !r, /* see on_entry() */
-                                        .is_data = r,
+                                        .points = r ? (uint32_t)npoints : 0,
                                         .is_brought = !r,
                                         .is_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
                                         /* As in kap_order_send_input(), a subscription is never refused. */
@@ -580,6 +580,17 @@ static void on_ticked(void *node)
     n->input->run.views = views;
 }
 
+static int64_t judges_after(void *node)
+{
+    const struct node *n = node;
+    return !members_seeks(n->m, n->number);
+}
+
+static int64_t brings_after(void *node, size_t outside, int64_t apart_ns)
+{
+    return 1;
+}
+
 /* False: the item has to wait. */
 static bool process(struct node *n, const struct item *item)
 {
@@ -651,7 +662,8 @@ void input_start(struct node *n)
     run->applied_ns = run->state_ns = disk->last_ns;
     for (size_t i = 0; i < disk->n; i++)
         add(&run->known, disk->log[i].point);
-    kap_delivery_set_reader(n->core, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, NULL, n });
+    kap_delivery_set_reader(n->core, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, NULL, n,
+                                                                    judges_after, brings_after });
     kap_delivery_load_input(n->core, disk->n ? disk->log[disk->n - 1].position_ns : 0);
     list_members(n, (disk->last_ns ? disk->last_ns : wall(n)) - UNCOMMITTED_NS);
     seek(n);

@@ -70,6 +70,13 @@ static int add_event(struct members *m, const struct event *e)
     return (int)m->nevents++;
 }
 
+void members_raise_false(struct members *m, int member, int id)
+{
+    const struct event e = { .source = id, .number = -1, .time_ns = m->sim->now_ns, .level = 3, .is_false = true };
+    node_raise(&m->nodes[member], add_event(m, &e), 0, 0);
+    node_settle(&m->nodes[member]);
+}
+
 /* ---- what the alert nodes call ---- */
 
 static int *index_new(const struct tasks *t, const struct kap_event *ev)

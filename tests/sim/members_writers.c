@@ -31,7 +31,7 @@ static void arrive(void *request)
     struct request *r = request;
     struct node *n = r->to;
     struct sim *sim = n->m->sim;
-    if (n->dark) {
+    if (n->dark && !r->is_local) {
         r->pause_ns *= 2;
         if (sim->now_ns + r->pause_ns - r->sent_at < (r->writer ? CLIENT_WAITS_NS : WRITER_WAITS_NS))
             sim_at(sim, sim->now_ns + r->pause_ns, arrive, r);
@@ -54,6 +54,13 @@ static void send_to_subscribers(struct members *m, int point)
         if (!m->writers[i].holds)
             sim_at(m->sim, m->sim->now_ns + 1 + (int64_t)kap_random_below(&m->random, 20 * KAP_MS), arrive,
                    request_new(m, i, &point, 1));
+}
+
+static void send_locally(struct members *m, int member, int point)
+{
+    struct request *r = request_new(m, member, &point, 1);
+    r->is_local = true;
+    arrive(r);
 }
 
 /* ---- writers that wait for the answer ---- */
@@ -100,7 +107,7 @@ void writers_answer(struct request *r, bool is_committed)
 {
     struct members *m = r->to->m;
     struct writer *w = r->writer;
-    if (r->to->dark || (w && w->request != r))
+    if ((r->to->dark && !r->is_local) || (w && w->request != r))
         return;
     m->seen.slowest_ns = KAP_MAX(m->seen.slowest_ns, m->sim->now_ns - r->sent_at);
     for (size_t i = 0; i < r->n && is_committed; i++) {
@@ -177,6 +184,7 @@ struct source_of_points {
     struct members *m;
     int source, number;
     int64_t every_ns, until;
+    const struct node *machine; /* of a local agent; NULL: it is elsewhere */
 };
 
 static void make_point(void *ctx)
@@ -206,7 +214,9 @@ static void make_point(void *ctx)
                                               .level = is_bad ? 3 : 0 };
     s->number++;
     expect_events(m, (int)m->npoints - 1);
-    if (m->options.feed == MEMBERS_SUBSCRIPTION)
+    if (s->machine)
+        send_locally(m, s->machine->number, (int)m->npoints - 1);
+    else if (m->options.feed == MEMBERS_SUBSCRIPTION)
         send_to_subscribers(m, (int)m->npoints - 1);
     if (m->options.feed == MEMBERS_BALANCER)
         send_next(&m->writers[s->source % CLIENTS]);
@@ -220,6 +230,13 @@ void members_feed(struct members *m, int sources, int64_t every_ns, int64_t for_
         *s = (struct source_of_points){ .m = m, .source = i, .every_ns = every_ns, .until = m->sim->now_ns + for_ns };
         sim_at(m->sim, m->sim->now_ns + every_ns * i / sources, make_point, s);
     }
+}
+
+void members_feed_locally(struct members *m, int member, int source, int64_t every_ns)
+{
+    struct source_of_points *s = KAP_NEW(struct source_of_points);
+    *s = (struct source_of_points){ m, source, .every_ns = every_ns, .until = INT64_MAX, .machine = &m->nodes[member] };
+    make_point(s);
 }
 
 void members_end_feed(struct members *m)

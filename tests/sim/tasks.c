@@ -150,6 +150,39 @@ TEST(a_member_that_was_apart_repeats_no_alert_of_its_backlog)
     assert_int_equal(v.lost + v.stale, 0);
 }
 
+/* The agent of the member that is cut off writes in more seconds than all other hosts do, but fewer points. */
+TEST(the_losing_side_brings_points_and_no_false_alert)
+{
+    for (int i = 0; i < 8; i++) {
+        const struct members_options o = { .real_tasks = true, .feed = MEMBERS_SUBSCRIPTION, .members = 2 + i % 2 };
+        struct members *m = members_new((uint64_t)i + 1, &o);
+        members_run(m, 8 * KAP_S);
+        const int apart = (members_leader(m) + i / 2 % 2) % o.members;
+        for (int k = 0; k < o.members; k++)
+            members_deafen(m, k, k == apart);
+        members_feed(m, 9, 4 * KAP_S, KAP_HOUR);
+        members_feed_locally(m, apart, 9, KAP_S);
+        members_run(m, 5500 * KAP_MS);
+        members_cut(m, apart, true);
+        members_run(m, 10 * KAP_S);
+        members_raise_false(m, apart, 200);
+        members_run(m, (i < 4 ? 10 : 70) * KAP_S);
+        members_cut(m, apart, false);
+        members_raise_false(m, apart, 201);
+        members_run(m, 8 * KAP_S);
+        members_end_feed(m);
+        members_run(m, 12 * KAP_S);
+        const struct members_verdict v = members_judge(m);
+        const int leader = members_leader(m);
+        members_free(m);
+        assert_int_not_equal(leader, apart);
+        assert_true(members_count_once(&v.input));
+        assert_int_equal(v.wrong_sent, 0);
+        assert_int_equal(v.lost + v.stale + v.differ, 0);
+        assert_int_equal(v.twice + v.disorder, 0);
+    }
+}
+
 int main(int argc, char **argv)
 {
     if (argc > 1)

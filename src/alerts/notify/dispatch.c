@@ -455,7 +455,7 @@ bool dispatch_may_leave(void *job)
     struct kap_dispatch *d = j->dispatch;
     kap_lock(&d->lock);
     const int64_t now = dispatch_now(d);
-    const int64_t wait = j->left_ns ? 0 : kap_reach_wait(&j->lane->reach, &d->caution, j->attempts[0].born_ns, now);
+    const int64_t wait = j->left_ns ? 0 : kap_reach_wait(&j->lane->reach, &d->caution, now);
     j->held = wait > 0 || dispatch_is_void(d, j);
     if (wait > 0)
         j->lane->held_ns = now + wait;

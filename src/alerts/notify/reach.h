@@ -15,7 +15,6 @@
 struct kap_caution {
     int64_t for_ns;   /* how long an endpoint must have been reachable; 0: no member is unreachable */
     int64_t since_ns; /* when the first member became unreachable */
-    int64_t fresh_ns; /* A younger event does not wait, as this member is known to have had its network meanwhile */
 };
 
 struct kap_reach { /* of an endpoint; zeros: never */
@@ -25,9 +24,8 @@ struct kap_reach { /* of an endpoint; zeros: never */
 /* Shorter than the time after which the others regard a member as unreachable. */
 #define KAP_REACH_GAP_NS (3500 * KAP_MS)
 
-/* The endpoint is reachable now. Returns how long to wait before the next check; 0: the event, which was accepted
- * at `born_ns`, may be sent. */
-static inline int64_t kap_reach_wait(struct kap_reach *r, const struct kap_caution *c, int64_t born_ns, int64_t now_ns)
+/* The endpoint is reachable now. Returns how long to wait before the next check; 0: an event may be sent. */
+static inline int64_t kap_reach_wait(struct kap_reach *r, const struct kap_caution *c, int64_t now_ns)
 {
     if (c->for_ns == 0)
         return 0;
@@ -35,7 +33,7 @@ static inline int64_t kap_reach_wait(struct kap_reach *r, const struct kap_cauti
         r->since_ns = now_ns;
     r->at_ns = now_ns;
     const int64_t left_ns = r->since_ns + c->for_ns - now_ns;
-    return left_ns > 0 && now_ns - born_ns >= c->fresh_ns ? KAP_MIN(left_ns, c->for_ns / 6) : 0;
+    return left_ns > 0 ? KAP_MIN(left_ns, c->for_ns / 6) : 0;
 }
 
 #endif

@@ -108,6 +108,28 @@ static bool is_superseded(void *ctx, const struct kap_delivery_event *e, bool is
     return is;
 }
 
+/* The winner has the runs of tasks that began before the partition. Its `stats` nodes, and so `deadman`, need no brought points, and
+ * its `aggregate` handlers collect its own events. No task has raised a posted alert, or an end by the table. */
+static bool is_judged_again(void *ctx, const struct kap_delivery_event *e, const struct kap_delivery_parting *parting)
+{
+    struct kap_event *ev = e->form ? kap_event_ref(e->form) : decode(ctx, e);
+    int64_t run_ns;
+    bool is_judged = ev && !kap_event_is_posted(ev) && !ev->replayed;
+    if (is_judged && ev->task.n)
+        is_judged = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < parting->wall_ns &&
+                    ((int64_t)ev->sequence > parting->brought_after_ns || kap_str_is(ev->name, "stats"));
+    kap_event_unref(ev);
+    return is_judged;
+}
+
+static bool is_local(void *ctx, struct kap_str topic, struct kap_str handler)
+{
+    struct kap_handler *h = kap_topics_handler(((const struct kap_alerts *)ctx)->topics, topic, handler);
+    const bool is = h && (strcmp(h->type->kind, "log") == 0 || strcmp(h->type->kind, "exec") == 0);
+    kap_handler_unref(h);
+    return is;
+}
+
 static bool is_open(void *ctx, struct kap_str topic, struct kap_str id)
 {
     const struct kap_alerts *a = ctx;
@@ -294,7 +316,7 @@ static bool withdraw(void *ctx, const struct kap_delivery_event *e, struct kap_s
 void alerts_lease(struct kap_alerts *a)
 {
     const struct kap_delivery_lease lease = kap_delivery_lease(a->delivery);
-    const struct kap_caution caution = { lease.careful_ns, lease.since_ns, lease.fresh_ns };
+    const struct kap_caution caution = { lease.careful_ns, lease.since_ns };
     kap_dispatch_lease(a->dispatch, lease.until_ns, &caution);
 }
 
@@ -459,6 +481,8 @@ void alerts_delivery_new(struct kap_alerts *a)
                                         .latest = latest,
                                         .is_open = is_open,
                                         .is_superseded = is_superseded,
+                                        .is_judged_again = is_judged_again,
+                                        .is_local = is_local,
                                         .accepted_again = accepted_again,
                                         .keeps = keeps,
                                         .succeeds = succeeds,

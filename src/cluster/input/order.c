@@ -5,6 +5,7 @@
 
 #include "base/thread.h"
 #include "base/timeouts.h"
+#include "cluster/once/standby.h"
 #include "inputs/log/log.h"
 #include "net/rpc/rpc.h"
 
@@ -237,6 +238,7 @@ static bool has_writes(struct kap_order *o)
 static void on_ticked(void *order)
 {
     struct kap_order *o = order;
+    kap_standby_service_set_side(o->opts.standby, kap_delivery_get_side(o->delivery));
     if (!o->has_members)
         return;
     const uint64_t views = kap_delivery_stats(o->delivery).views;
@@ -245,6 +247,24 @@ static void on_ticked(void *order)
     o->views = views;
     if (o->is_alone && !has_writes(o)) /* Later writes would overtake them. */
         set_has_members(o, false, 0);
+}
+
+/* A member brings only points from the time of the known ones. The oldest of those may be forgotten before it merges. */
+static int64_t judges_after(void *order)
+{
+    struct kap_order *o = order;
+    if (!order_is_in_step(o) || kap_handover_has_seekers(o->handover))
+        return 0;
+    const int64_t since_ns = KAP_MAX(o->known_since_ns, 1);
+    return since_ns + (o->applied_ns - since_ns) / 16;
+}
+
+static int64_t brings_after(void *order, size_t outside, int64_t apart_ns)
+{
+    const struct kap_order *o = order;
+    if (o->opts.task_redundancy > 0 && (size_t)o->opts.task_redundancy <= outside && apart_ns < KAP_MOVE_NS)
+        return 0;
+    return o->opts.log ? KAP_MAX(kap_input_log_stats(o->opts.log).complete_after_ns, 1) : INT64_MAX;
 }
 
 /* ---- for other parts ---- */
@@ -338,8 +358,9 @@ enum kap_status kap_order_start(struct kap_order *o, struct kap_handover *handov
     const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
     const int64_t last_ns = o->opts.log ? kap_input_log_stats(o->opts.log).last_ns : 0;
     o->handover = handover;
-    kap_delivery_set_reader(
-        o->delivery, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, order_store_response, o });
+    kap_delivery_set_reader(o->delivery,
+                            &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked,
+                                                           order_store_response, o, judges_after, brings_after });
     kap_delivery_load_input(o->delivery, kap_handover_logged_position(handover));
     set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNCOMMITTED_NS);
     o->runs = kap_thread_start(&o->thread, "cluster input", order_apply_all, o) == 0;

@@ -91,6 +91,7 @@ struct kap_order {
     _Atomic unsigned epoch;         /* counts how often this member has entered or left a view */
     _Atomic unsigned merged;        /* the epoch in which it has all input of its view */
     _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
+    _Atomic int64_t known_since_ns; /* kap_known_since() after that entry */
     _Atomic int64_t paused_at_ns;   /* the position at which it has last begun to wait for an older release */
     _Atomic int64_t first_ns;       /* see kap_handover_feed.first_position */
     _Atomic int64_t merged_ns;      /* see kap_handover_feed.merged_position */

@@ -188,8 +188,10 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
     size_t points = b->n;
     *c = (struct order_client){ .done = done, .ctx = ctx };
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
+        const size_t left = rest.n;
         struct order_write *w = *end = take_points(&rest, how->is_brought ? ORDER_BROUGHT : 0, &points);
         w->w = *how;
+        w->w.points = how->is_brought ? 0 : (uint32_t)(left - rest.n);
         w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
         const struct kap_work work = order_work_on(kap_buf_str(&w->bytes), w->w.digest);
         w->client = c;
@@ -240,8 +242,7 @@ void kap_order_send_input(struct kap_order *o, struct kap_input *in, bool must_b
     const struct kap_line_batch *b = kap_input_points(in);
     const struct kap_str db = kap_sym_str(b->points[0].series->family->source->db);
     const char *why = must_be_taken ? NULL : kap_order_get_refusal(o, db);
-    const struct kap_delivery_write how = { .is_data = true,
-                                            .is_balanced = !must_be_taken && order_is_forwarded(o, db),
+    const struct kap_delivery_write how = { .is_balanced = !must_be_taken && order_is_forwarded(o, db),
                                             .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
     const bool is_early = must_be_taken && is_answered_early(o, b);
     const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
@@ -287,7 +288,6 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
     struct kap_write head = *w;
     head.now_ns = kap_clock_wall(o->opts.clock);
     last = KAP_NEW(struct order_write);
-    last->w.is_data = !w->is_own;
     last->w.is_looped = w->is_looped;
     o->looped += w->is_looped;
     put_head(&last->bytes, w->is_own ? ORDER_OWN : 0, &head);
@@ -295,11 +295,20 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
     return last;
 }
 
+static uint32_t count_lines(struct kap_str text)
+{
+    uint32_t n = 1;
+    for (size_t i = 0; i + 1 < text.n; i++)
+        n += text.p[i] == '\n';
+    return n;
+}
+
 enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write *w, bool may_wait,
                                      struct kap_error *err)
 {
     if (w->body.n > POINT_BYTES)
         return kap_fail(err, KAP_ELIMIT, "in a cluster a scrape or a message may have 24 MiB at most");
+    const uint32_t points = w->is_own ? 0 : count_lines(w->body);
     kap_lock(&o->lock);
     while (may_wait && o->write_bytes >= LINES_BYTES && !o->is_ended)
         kap_cond_wait(&o->has_room, &o->lock);
@@ -307,6 +316,7 @@ enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write
     const char *why_not = o->is_ended ? "the server is stopping" : "too many points are waiting for the other members";
     if (is_taken) {
         struct order_write *to = write_for(o, w);
+        to->w.points += points;
         kap_buf_add(&to->bytes, w->body);
         kap_buf_addc(&to->bytes, '\n');
         o->write_bytes += w->body.n + 1;

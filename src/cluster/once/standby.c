@@ -1,8 +1,10 @@
 #include "cluster/once/standby.h"
 
+#include "alerts/notify/reach.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "base/timeouts.h"
 #include "net/influxdb/queues.h"
 #include "net/influxdb/standby.h"
 
@@ -19,7 +21,9 @@ struct kap_standby_service {
     pthread_t thread;
     bool running;
     atomic_bool has_begun; /* this member has written the first part of a request at some time */
-    kap_mutex lock;        /* all below */
+    _Atomic enum kap_delivery_side side;
+    struct kap_reach reach; /* of InfluxDB; only the thread uses it */
+    kap_mutex lock;         /* all below */
     pthread_cond_t news;
     struct kap_buf written; /* hashes that the others are to know */
     int64_t late_ns;        /* the longest that one of these waited for InfluxDB */
@@ -88,6 +92,23 @@ static enum kap_status on_written(void *ctx, struct kap_str from, const Kap__Rpc
 
 /* --- the thread --- */
 
+static bool has_had_network(struct kap_standby_service *s, struct kap_str cluster)
+{
+    const struct kap_caution caution = { .for_ns = KAP_HEARD_AGAIN_NS };
+    return kap_influxdb_is_reached(s->opts.influxdb, cluster, CALL_NS) &&
+           kap_reach_wait(&s->reach, &caution, kap_clock_mono(s->opts.clock)) == 0;
+}
+
+static void review_doubted(struct kap_standby_service *s)
+{
+    KAP_AUTO_BUF struct kap_buf cluster = { 0 };
+    if (s->side == KAP_DELIVERY_WEAKER_SIDE || !kap_standby_find_doubted(s->held, &cluster))
+        return;
+    const bool has_network = s->side == KAP_DELIVERY_MAJORITY || has_had_network(s, kap_buf_str(&cluster));
+    if (has_network && s->side != KAP_DELIVERY_WEAKER_SIDE) /* The side may have changed during the ping. */
+        kap_standby_trust_doubted(s->held);
+}
+
 static void *run(void *arg)
 {
     struct kap_standby_service *s = arg;
@@ -104,6 +125,7 @@ static void *run(void *arg)
         kap_unlock(&s->lock);
         report(s, kap_buf_str(&hashes), late_ns);
         kap_buf_reset(&hashes);
+        review_doubted(s);
         const int64_t next_ns = kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), changed ? is_left_to_us : NULL,
                                                  s);
         kap_lock(&s->lock);
@@ -185,7 +207,9 @@ enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct 
         w->lines = KAP_STR("");
         w->points = 0;
     }
-    if (!is_for_another(s, task, single, &w->shared) || !kap_influxdb_name(s->opts.influxdb, w->cluster, &name)) {
+    const bool is_doubted = s->running && !single && s->side != KAP_DELIVERY_MAJORITY;
+    const bool is_ours = !is_for_another(s, task, single, &w->shared);
+    if ((is_ours && !is_doubted) || !kap_influxdb_name(s->opts.influxdb, w->cluster, &name)) {
         if (w->more)
             s->has_begun = true;
         return kap_influxdb_write(s->opts.influxdb, w, err);
@@ -193,8 +217,11 @@ enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct 
     if (!w->more && s->has_begun)
         end_request(s, w);
     w->cluster = kap_buf_str(&name);
-    if (w->lines.n)
-        kap_standby_hold(s->held, task, w, kap_clock_mono(s->opts.clock) + flush_ns + MARGIN_NS);
+    const int64_t now_ns = kap_clock_mono(s->opts.clock), until_ns = is_ours ? now_ns : now_ns + flush_ns + MARGIN_NS;
+    if (w->lines.n && is_doubted)
+        kap_standby_hold_doubted(s->held, task, w, until_ns, now_ns + s->opts.doubt_ns);
+    else if (w->lines.n)
+        kap_standby_hold(s->held, task, w, until_ns);
     kap_lock(&s->lock);
     if (!s->holds)
         pthread_cond_signal(&s->news);
@@ -211,6 +238,20 @@ void kap_standby_service_members_changed(struct kap_standby_service *s)
     kap_unlock(&s->lock);
 }
 
+/* While the thread holds points, it looks at the side by itself. */
+void kap_standby_service_set_side(struct kap_standby_service *s, enum kap_delivery_side side)
+{
+    s->side = side;
+}
+
+void kap_standby_service_retract(struct kap_standby_service *s, struct kap_str task)
+{
+    const int64_t points = kap_standby_drop_doubted(s->held, task);
+    if (points)
+        kap_log(KAP_LOG_INFO, "influxdb", "points of the losing side of a partition are not written",
+                kap_kv_n("task", task), kap_kv_i("points", points));
+}
+
 static bool is_task(void *wanted, struct kap_str task)
 {
     return kap_str_eq(*(const struct kap_str *)wanted, task);
@@ -218,6 +259,8 @@ static bool is_task(void *wanted, struct kap_str task)
 
 void kap_standby_service_gave_state(struct kap_standby_service *s, struct kap_str task)
 {
+    if (s->side == KAP_DELIVERY_MAJORITY)
+        kap_standby_trust_doubted(s->held);
     (void)kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), is_task, &task);
     kap_influxdb_store(s->opts.influxdb);
 }

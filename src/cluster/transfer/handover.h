@@ -58,7 +58,8 @@ struct kap_handover_options {
     void (*drain)(void *ctx, bool leaves);
     bool (*await_events)(void *ctx); /* see kap_alerts_await_logged() */
     void (*gave_state)(void *ctx, struct kap_str task);
-    void *ctx; /* of these three */
+    void (*gave_up_state)(void *ctx, struct kap_str task); /* The task has stopped for a merge. */
+    void *ctx;                                             /* of these four */
 };
 
 /* Registers what it answers with the peers. */
@@ -91,6 +92,7 @@ enum kap_status kap_handover_take_input(struct kap_handover *h, const char *memb
 /* Returns when the tasks that also run on a member that is in step have stopped, and seek. On the thread that passes entries to the
  * engine. */
 void kap_handover_stop_replicas(struct kap_handover *h);
+bool kap_handover_has_seekers(struct kap_handover *h); /* Some tasks wait for their state. Any thread. */
 /* This member has caught up with the input of its view. Any thread. */
 void kap_handover_caught_up(struct kap_handover *h);
 /* Members, or how they live, changed. Any thread. */

@@ -106,6 +106,14 @@ void kap_handover_stop_replicas(struct kap_handover *h)
     kap_unlock(&h->lock);
 }
 
+bool kap_handover_has_seekers(struct kap_handover *h)
+{
+    kap_lock(&h->lock);
+    const bool has_some = h->stats.seeking > 0;
+    kap_unlock(&h->lock);
+    return has_some;
+}
+
 struct running {
     struct kap_tasks *tasks;
     struct seeker **v;
@@ -136,6 +144,7 @@ static void seek_all(struct kap_handover *h)
     for (size_t i = 0; i < r.n; i++) {
         if (r.v[i]->donor[0] || r.v[i]->has_next_donor) {
             kap_tasks_seek_again(h->tasks, kap_str(r.v[i]->id));
+            h->opts.gave_up_state(h->opts.ctx, kap_str(r.v[i]->id));
             n++;
         }
         handover_seeker_free(r.v[i]);

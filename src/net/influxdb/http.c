@@ -98,7 +98,7 @@ void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const ch
     a->headers = kap_influxdb_set_up(h, s, headers);
     kap_buf_addf(&whole, "%s/%s", url, c->path);
     kap_http_url(h, kap_buf_str(&whole));
-    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(timeout_ns / 1000000));
+    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)((c->timeout_ns ? c->timeout_ns : timeout_ns) / 1000000));
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, a->why);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, a);

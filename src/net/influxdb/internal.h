@@ -43,6 +43,7 @@ struct kap_influxdb_call {
     bool post, packed; /* packed: the body is gzip */
     struct kap_str body;
     const _Atomic bool *cancel; /* NULL: nothing ends it */
+    int64_t timeout_ns;         /* 0: that of the settings */
 };
 
 struct kap_write_place { /* a queue and its request */

@@ -109,6 +109,21 @@ void kap_influxdb_queues(struct kap_influxdb *db, void (*fn)(void *ctx, const st
     kap_free(l.v);
 }
 
+bool kap_influxdb_is_reached(struct kap_influxdb *db, struct kap_str cluster, int64_t timeout_ns)
+{
+    const struct kap_influxdb_call ping = { .path = "ping", .cancel = &db->cancelled, .timeout_ns = timeout_ns };
+    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, NULL);
+    CURL *h = s ? kap_influxdb_take_handle(db) : NULL;
+    struct kap_influxdb_answer a = { 0 };
+    if (h)
+        kap_influxdb_call(h, s, &ping, &a);
+    const bool is_reached = a.status != 0;
+    kap_influxdb_answer_done(&a);
+    kap_influxdb_give_handle(db, h);
+    kap_influxdb_settings_unref(s);
+    return is_reached;
+}
+
 /* --- doing --- */
 
 struct doing {

@@ -19,6 +19,9 @@ void kap_influxdb_queues(struct kap_influxdb *db, void (*fn)(void *ctx, const st
 /* Writes the queued points to disk before it returns. It skips queues that are only in memory, or whose disk is full. */
 void kap_influxdb_store(struct kap_influxdb *db);
 
+/* Whether that InfluxDB responds to a ping in this time, with any status. */
+bool kap_influxdb_is_reached(struct kap_influxdb *db, struct kap_str cluster, int64_t timeout_ns);
+
 struct kap_influxdb_choice {
     struct kap_str cluster;
     struct kap_str db; /* p NULL: any */

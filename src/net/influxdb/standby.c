@@ -13,6 +13,7 @@ struct piece { /* of a request */
     struct kap_buf text;
     struct kap_str task;
     int64_t until_ns, arrived; /* arrived: of its points, in the end */
+    int64_t doubted_until_ns;  /* 0: its points are trusted */
 };
 
 struct tally { /* how many equal points arrived; open addressing, a hash is never 0 */
@@ -141,8 +142,14 @@ static struct kap_str keep(struct kap_buf *to, struct kap_str text)
 
 void kap_standby_hold(struct kap_standby *s, struct kap_str task, const struct kap_influxdb_write *w, int64_t until_ns)
 {
+    kap_standby_hold_doubted(s, task, w, until_ns, 0);
+}
+
+void kap_standby_hold_doubted(struct kap_standby *s, struct kap_str task, const struct kap_influxdb_write *w,
+                              int64_t until_ns, int64_t doubted_until_ns)
+{
     struct piece *p = KAP_NEW(struct piece);
-    *p = (struct piece){ .w = *w, .until_ns = until_ns };
+    *p = (struct piece){ .w = *w, .until_ns = until_ns, .doubted_until_ns = doubted_until_ns };
     /* it does not move any more */
     kap_buf_reserve(&p->text,
                     task.n + w->cluster.n + w->db.n + w->rp.n + w->consistency.n + w->precision.n + w->lines.n + 1);
@@ -160,6 +167,43 @@ void kap_standby_hold(struct kap_standby *s, struct kap_str task, const struct k
     s->end = &p->next;
     s->bytes += p->text.n;
     kap_unlock(&s->lock);
+}
+
+bool kap_standby_find_doubted(struct kap_standby *s, struct kap_buf *ret)
+{
+    kap_lock(&s->lock);
+    const struct piece *p = s->first;
+    while (p && !p->doubted_until_ns)
+        p = p->next;
+    const bool is_found = p != NULL;
+    if (is_found)
+        kap_buf_add(ret, p->w.cluster);
+    kap_unlock(&s->lock);
+    return is_found;
+}
+
+void kap_standby_trust_doubted(struct kap_standby *s)
+{
+    kap_lock(&s->lock);
+    for (struct piece *p = s->first; p; p = p->next)
+        p->doubted_until_ns = 0;
+    kap_unlock(&s->lock);
+}
+
+/* The next tick frees the empty pieces. */
+int64_t kap_standby_drop_doubted(struct kap_standby *s, struct kap_str task)
+{
+    int64_t points = 0;
+    kap_lock(&s->lock);
+    for (struct piece *p = s->first; p; p = p->next) {
+        if (!p->doubted_until_ns || !kap_str_eq(p->task, task))
+            continue;
+        points += p->w.points;
+        p->w.lines.n = 0;
+        p->until_ns = p->doubted_until_ns = 0;
+    }
+    kap_unlock(&s->lock);
+    return points;
 }
 
 /* Leaves those that did not arrive. Returns how many did. With the lock held. */
@@ -204,8 +248,10 @@ int64_t kap_standby_tick(struct kap_standby *s, int64_t now_ns, bool (*leads)(vo
     kap_lock(&s->lock);
     const int64_t late_ns = now_ns < s->told_ns + REPORTS_NS ? s->late_ns : 0;
     for (struct piece *p; (p = *at);) {
-        if (p->until_ns + late_ns > now_ns && s->bytes <= s->opts.max_bytes && !(leads && leads(leads_ctx, p->task))) {
-            next_ns = KAP_MIN(next_ns, p->until_ns + late_ns);
+        const int64_t due_ns = KAP_MAX(p->until_ns + late_ns, p->doubted_until_ns);
+        if (due_ns > now_ns && s->bytes <= s->opts.max_bytes &&
+            (p->doubted_until_ns || !leads || !leads(leads_ctx, p->task))) {
+            next_ns = KAP_MIN(next_ns, due_ns);
             at = &p->next;
             continue;
         }

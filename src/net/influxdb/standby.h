@@ -24,6 +24,14 @@ void kap_standby_free(struct kap_standby *s); /* what is held is written; NULL i
 
 /* `task`: whose points they are. They are written at `until_ns`, by the clock of kap_standby_tick(). */
 void kap_standby_hold(struct kap_standby *s, struct kap_str task, const struct kap_influxdb_write *w, int64_t until_ns);
+/* The same for points that may rest on a fraction of the data, and would overwrite better ones. They also wait until they are
+ * trusted, or until `doubted_until_ns`. */
+void kap_standby_hold_doubted(struct kap_standby *s, struct kap_str task, const struct kap_influxdb_write *w,
+                              int64_t until_ns, int64_t doubted_until_ns);
+/* Appends the name of the InfluxDB of the oldest doubted points. False: there are none. */
+bool kap_standby_find_doubted(struct kap_standby *s, struct kap_buf *ret);
+void kap_standby_trust_doubted(struct kap_standby *s);
+int64_t kap_standby_drop_doubted(struct kap_standby *s, struct kap_str task); /* Returns the number of points. */
 /* These points arrived; may be called before the points are known here. `late_ns`: how long they waited for
  * InfluxDB. As long as reports come soon after that, held points may wait this much longer, so a slow InfluxDB is
  * not sent everything twice. */

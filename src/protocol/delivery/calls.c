@@ -84,6 +84,8 @@ static const struct response *take_response(struct kap_delivery *d, struct reade
     r->code = code;
     r->size = size;
     d->calls.has_news |= d->calls.first != NULL;
+    if (size > 0)
+        input_note_rows(d);
     if (size == 0 && d->input.reader.response)
         d->input.reader.response(d->input.reader.ctx, key, code);
     return r;

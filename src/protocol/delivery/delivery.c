@@ -2,9 +2,6 @@
 
 #define LISTEN_NS KAP_S /* in which a member that is back hears of another view */
 
-#define HEARD_AGAIN_NS (3 * KAP_S) /* in which members are heard after a network is back */
-#define FRESH_NS KAP_S             /* An older event may have waited for a network. */
-
 void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
                      const char *text)
 {
@@ -340,6 +337,7 @@ void kap_delivery_tick(struct kap_delivery *d)
         d->listens_until = 0;
     link_tick(d);
     view_tick(d);
+    weight_tick(d);
     input_tick(d);
     commands_tick(d);
     calls_tick(d);
@@ -385,12 +383,9 @@ static int64_t lease_end(const struct kap_delivery *d)
 
 struct kap_delivery_lease kap_delivery_lease(const struct kap_delivery *d)
 {
-    const int64_t careful_ns = view_is_cut_off(d) ? HEARD_AGAIN_NS : 0;
+    const int64_t careful_ns = view_is_cut_off(d) ? KAP_HEARD_AGAIN_NS : 0;
     const int64_t until_ns = has_rule(d, KAP_DELIVERY_LEASE) ? lease_end(d) : INT64_MAX;
-    /* The input has waited for the same reason already, and both waits would add up. */
-    const bool has_waited = careful_ns && input_has_network(d) && d->now - d->view.changed_at >= careful_ns;
-    return (struct kap_delivery_lease){ until_ns, careful_ns, careful_ns ? d->view.changed_at : 0,
-                                        has_waited ? FRESH_NS : 0 };
+    return (struct kap_delivery_lease){ until_ns, careful_ns, careful_ns ? d->view.changed_at : 0 };
 }
 
 size_t kap_delivery_view(const struct kap_delivery *d, struct kap_str *ret, size_t max)
@@ -507,7 +502,7 @@ static void recall_record(struct kap_delivery *d, const struct kap_delivery_even
                                    .newest = { latest->time_ns, 1 },
                                    .level = (int8_t)latest->level,
                                    .known = true,
-                                   .is_of_other_log = true };
+                                   .is_loaded = true };
     source_set_record(source_of(d, latest->source), &record, index);
 }
 
@@ -535,7 +530,7 @@ void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_e
                              .level = ev->level,
                              .previous = ev->previous,
                              .tells_changes = ev->tells_changes,
-                             .is_of_other_log = true };
+                             .is_loaded = true };
     if (meta.n && get_bytes(&r, 1).p[0] == META_VERSION) {
         index = get_number(&r);
         report.at.n = (uint32_t)get_number(&r);

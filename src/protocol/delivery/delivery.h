@@ -5,7 +5,7 @@
  * leads. It alone accepts events, writes them into a log that all members apply, and has them delivered. An event
  * that a replica of a task raises on another member is a proposal. It is dropped when the log has it; if the log
  * does not get it in time, it is offered to the leader. A delivery starts when the members have the log up to its
- * event, so a new leader knows what was delivered. There is no quorum: a member that is alone continues, and brings its own events along when it joins the others again.
+ * event, so a new leader knows what was delivered. There is no quorum: a member that is alone continues, and brings its points when it joins the others again.
  * The log also has the input of the tasks (input.h), and their calls to external systems (calls.h).
  *
  * Inputs: kap_delivery_submit (from a task of this member), _command, _message, _outcome, _members, _tick. Outputs are calls
@@ -127,6 +127,11 @@ struct kap_delivery_merge {
     bool has_delivered; /* the joining member has kept running, and has delivered an event of this ID since then */
 };
 
+struct kap_delivery_parting { /* of a member that has lost a partition */
+    int64_t wall_ns;          /* when it last heard the winner */
+    int64_t brought_after_ns; /* The winner gets its points after this position. */
+};
+
 struct kap_delivery_io {
     void (*send)(void *ctx, struct kap_str member, struct kap_str bytes); /* the message may be lost */
     /* Appends the binary form of ev->form, including ev->nth. */
@@ -146,6 +151,10 @@ struct kap_delivery_io {
      * different sources, so their output IDs do not tell. Within one log only a later run is past it, as a new run may get late
      * points. May be NULL. */
     bool (*is_superseded)(void *ctx, const struct kap_delivery_event *ev, bool is_of_other_log);
+    /* Whether the winner of a partition raises this event itself, if it is true. It has a form or a blob. NULL: always. */
+    bool (*is_judged_again)(void *ctx, const struct kap_delivery_event *ev, const struct kap_delivery_parting *parting);
+    /* Whether the handler also succeeds on a machine without a network. NULL: none does. */
+    bool (*is_local)(void *ctx, struct kap_str topic, struct kap_str handler);
     /* On followers: the leader has accepted the latest event of an ID for these handlers, once more or after it was held
      * back. May be NULL. */
     void (*accepted_again)(void *ctx, const struct kap_delivery_event *ev, const char *const *handlers, size_t n);
@@ -301,9 +310,16 @@ struct kap_delivery_lease {
      * this long.. */
     int64_t careful_ns;
     int64_t since_ns; /* ..after this time, when the others were missed */
-    int64_t fresh_ns; /* That does not apply to an event that is younger than this */
 };
 struct kap_delivery_lease kap_delivery_lease(const struct kap_delivery *d);
+
+/* How this member's side compares with the members that may be running apart from it. */
+enum kap_delivery_side {
+    KAP_DELIVERY_MAJORITY,
+    KAP_DELIVERY_HALF,
+    KAP_DELIVERY_WEAKER_SIDE, /* a minority, or a view that gives way to another */
+};
+enum kap_delivery_side kap_delivery_get_side(const struct kap_delivery *d);
 
 /* IDs of the members of the view, the leader first; borrowed until the next input. */
 size_t kap_delivery_view(const struct kap_delivery *d, struct kap_str *ret, size_t max);

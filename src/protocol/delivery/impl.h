@@ -8,6 +8,8 @@
  *   route      which member reaches the endpoint of a handler
  *   view       the members that reach each other; leader and followers
  *   join       how a member joins a view
+ *   weight     the points by which the sides of a partition are compared
+ *   apart      what the losing side retracts when it joins
  *   sync       sends a joining member the changes that it lacks
  *   input      the writes of all members, as entries of the log
  *   calls      calls of replicas to external systems, and their responses, as entries of the log
@@ -42,6 +44,7 @@
 
 enum {
     TERMS_MAX = 64,
+    FED_SECONDS = 10,         /* more than two sides with data can differ by after a takeover */
     LOG_SAMPLES = 64,         /* one a second */
     FORMS_MAX = 16384,        /* pending events that stay decoded; the others are decoded when they are sent */
     HANDLERS_MAX = 256,       /* of one event */
@@ -89,6 +92,12 @@ struct sync {
     size_t place, rebuilt;       /* position in a table, and how often the table had been rebuilt then */
 };
 
+struct weight {
+    uint64_t points;
+    bool is_known; /* Kapacitor 0.3.0 does not count points. */
+    bool is_long;  /* Members have been missing for FED_SECONDS, in which most clients write at least once. */
+};
+
 struct contact {                 /* what the messages of a member show */
     int64_t heard_at, direct_at; /* by any path; without a relay */
     int64_t answered_at;         /* our time in the latest header that it answered */
@@ -102,6 +111,7 @@ struct contact {                 /* what the messages of a member show */
         size_t size;  /* members of its view that the leader hears */
         uint64_t fed; /* these two: see struct input */
         int64_t latest_ns;
+        struct weight weight;
         bool leaves, incomplete;
         bool awaits, is_full; /* it has writes that wait for their answer; see kap_delivery_set_full() */
         bool brings;          /* see input_brings() */
@@ -140,8 +150,9 @@ struct peer_join {       /* on the leader, while the member joins */
 struct received_write { /* of another member, on the leader */
     struct received_write *next;
     uint64_t digest;
-    int64_t arrived_ns;     /* at that member, by the cluster's clock; 0: it is brought */
-    bool is_data, is_known; /* known: the log has it, and its bytes were not copied */
+    int64_t arrived_ns; /* at that member, by the cluster's clock; 0: it is brought */
+    uint32_t points;    /* see struct kap_delivery_write */
+    bool is_known;      /* the log has it, and its bytes were not copied */
     size_t n;
     char bytes[];
 };
@@ -234,6 +245,8 @@ struct chain {             /* the events of one event ID; there may be hundreds 
     bool delivered_late : 1;   /* see kap_delivery_note_late(); until the next join */
     bool both_delivered : 1;   /* this member and a joining one delivered events independently */
     bool held_back : 1;        /* a silence held its latest event back, so no handler was sent it */
+    bool sent_apart : 1;       /* an event has left this machine since the view last had all members */
+    bool is_retracted : 1;     /* see apart_retracts_state() */
     uint64_t delivered : 48;   /* the log entry at which the latest delivery ended.. */
     uint32_t delivered_key;    /* ..and the event that it delivered */
     struct output_id output;   /* see struct latest */
@@ -375,6 +388,21 @@ struct join {       /* of this member */
     size_t nterms;
 };
 
+struct weight_count {
+    struct weight shown; /* to the other members */
+    int64_t recent[4];   /* a ring: the points of the latest seconds, up to `second` */
+    int64_t second;
+    int64_t whole_at; /* when the view last had all members */
+};
+
+struct apart {
+    bool has_sent;    /* some chains and records have `sent_apart` */
+    bool retracts;    /* from the leader's request for the changes until the tasks have stopped for the merge */
+    uint64_t since;   /* the last log entry that both sides have */
+    int64_t until_ns; /* the time of the last input in the former log */
+    struct kap_delivery_parting parting;
+};
+
 struct input {
     struct kap_delivery_reader reader;
     /* Writes of this member until their answer; the first one that the log lacks, and that the leader was not sent. */
@@ -387,6 +415,9 @@ struct input {
     int64_t position_ns, clock_ns; /* of the latest entry */
     int64_t latest_ns;             /* the position of the latest entry with points, also from before the start */
     int64_t ahead_ns, slewed_at;   /* see struct kap_delivery_entry */
+    int64_t wall_ahead_ns;         /* on the leader: its wall clock less its monotonic one, at the latest entry */
+    int64_t behind_at;  /* on the leader: since when the cluster's clock is far behind its own; 0: it is not */
+    int64_t brought_ns; /* on the leader: the time of the latest entry with brought points */
     int64_t leader_ns;  /* the cluster's clock when the leader sent the latest entry; 0: none has come in this view */
     uint64_t fed;       /* seconds in which the log got data */
     int64_t fed_second; /* the latest of them that this member has counted, by the cluster's clock */
@@ -485,6 +516,8 @@ struct kap_delivery {
     struct log log;
     struct lead lead;
     struct join join;
+    struct weight_count weight;
+    struct apart apart;
     struct input input;
     struct proposals proposals;
     struct pending_events pending;
@@ -539,6 +572,7 @@ enum part {
     PART_DATA,        /* the answer */
     PART_HAND_OVER,   /* the entry with which a leader has left, from a follower to the next leader */
     PART_SELECT,      /* an older member asks for only some measurements; it gets all */
+    PART_RETRACTED,   /* a joining member needs the leader's state of this event ID */
 };
 
 enum log_kind {
@@ -789,14 +823,29 @@ bool sync_takes_log(const struct peer *p);            /* it gets new log entries
 uint64_t sync_needs_after(const struct kap_delivery *d, uint64_t index); /* log entries after this one are needed */
 void sync_skip(struct kap_delivery *d, const struct pending *e);         /* the event is about to be removed */
 
+/* weight.c */
+void weight_add(struct kap_delivery *d, uint32_t points, int64_t arrived_at);
+void weight_tick(struct kap_delivery *d);
+
+/* apart.c */
+void apart_note_sent(struct kap_delivery *d, const struct target *t); /* The event has arrived, or still may. */
+void apart_note_view(struct kap_delivery *d);
+/* Decides what this member retracts. `judges_after_ns`: the leader's kap_delivery_reader.judges_after. */
+void apart_begin(struct kap_delivery *d, const struct peer *leader, uint64_t since, int64_t judges_after_ns);
+bool apart_retracts_state(const struct kap_delivery *d, const struct chain *c);
+bool apart_retracts_event(const struct kap_delivery *d, const struct pending *e);
+bool apart_retracts_record(const struct kap_delivery *d, const struct record *r);
+bool apart_retracts_proposal(const struct kap_delivery *d, const struct kap_delivery_event *ev);
+void apart_end(struct kap_delivery *d);
+
 /* input.c */
 void input_init(struct kap_delivery *d);
 void input_done(struct kap_delivery *d);
 void input_tick(struct kap_delivery *d);
 int64_t input_deadline(const struct kap_delivery *d);
-bool input_has_network(const struct kap_delivery *d); /* Members are missed, but clients have reached this one since. */
-void input_note_apart(struct kap_delivery *d);        /* its log has entries that the leader's lacks */
-bool input_brings(const struct kap_delivery *d);      /* points from another view, which the log lacks yet */
+void input_note_rows(struct kap_delivery *d);    /* The log has the result of a query. */
+void input_note_apart(struct kap_delivery *d);   /* its log has entries that the leader's lacks */
+bool input_brings(const struct kap_delivery *d); /* points from another view, which the log lacks yet */
 void input_step(struct kap_delivery *d, enum kap_delivery_step step);
 void input_begin_leading(struct kap_delivery *d);
 void input_admit(struct kap_delivery *d,

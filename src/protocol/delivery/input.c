@@ -1,5 +1,7 @@
 #include "protocol/delivery/impl.h"
 
+#include <stdlib.h>
+
 /* After data arrive again, the other members are heard within this time, as a connection is tried every 2 s. A client may have
  * waited 5 s for another member before, as Telegraf does, and the pause must stay within 8 s. */
 #define REACHED_NS (2750 * KAP_MS)
@@ -97,18 +99,6 @@ void input_on_entry(struct kap_delivery *d, struct reader *r)
     read_entry(d, digest, r->in);
 }
 
-/* The clock of a new leader may differ from that of the former one. A jump would shorten an interval of `deadman`. */
-static void slew_clock(struct kap_delivery *d)
-{
-    const int64_t off_ns = kap_clock_wall(d->config.clock) - d->now - d->input.ahead_ns;
-    const int64_t most_ns = (d->now - d->input.slewed_at) / SLEW;
-    const bool jumps = off_ns > CLOCK_JUMPS_NS || off_ns < -CLOCK_JUMPS_NS;
-    d->input.ahead_ns += jumps ? off_ns : KAP_MAX(KAP_MIN(off_ns, most_ns), -most_ns);
-    d->input.slewed_at = d->now;
-    if (jumps)
-        d->input.clock_ns = d->now + d->input.ahead_ns;
-}
-
 /* A write counts for the second of its entry, which is that of its arrival, as the sides of a partition hold writes for different
  * times. The number stands still while two views compare their strength. */
 static void count_fed(struct kap_delivery *d)
@@ -120,7 +110,7 @@ static void count_fed(struct kap_delivery *d)
     }
 }
 
-static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, struct kap_str bytes, bool is_data)
+static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, struct kap_str bytes, uint32_t points)
 {
     const int64_t now_ns = d->now + d->input.ahead_ns;
     const int64_t clock_ns = KAP_MAX(KAP_MIN(arrived_ns, now_ns), d->input.clock_ns);
@@ -131,8 +121,9 @@ static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, 
     d->input.position_ns = KAP_MAX(d->input.position_ns + 1 + passed_ns - passed_ns / SLEW, clock_ns);
     /* So no two entries have the same time, and a recovery knows their times from the positions in the input log. */
     d->input.clock_ns = d->input.position_ns - clock_ns <= KAP_POSITION_AHEAD_NS ? d->input.position_ns : clock_ns;
-    if (is_data)
+    if (points)
         count_fed(d);
+    weight_add(d, points, arrived_ns - d->input.ahead_ns);
     struct kap_buf *entry = log_begin_entry(d, LOG_INPUT);
     if (entry) {
         put_word(entry, digest);
@@ -144,6 +135,49 @@ static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, 
         log_end_entry(d);
     }
     read_entry(d, digest, bytes);
+}
+
+/* An entry by which no time passes. */
+static void append_empty(struct kap_delivery *d)
+{
+    append(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""), 0);
+}
+
+/* ---- the cluster's clock, on the leader ---- */
+
+static int64_t read_wall_ahead(const struct kap_delivery *d)
+{
+    return kap_clock_wall(d->config.clock) - kap_clock_mono(d->config.clock);
+}
+
+/* Positions cannot go back, so they would stay in the future after a clock that was wrong for a moment. A leap beyond them waits
+ * until it has lasted. */
+static bool doubts_leap(struct kap_delivery *d, int64_t ahead_ns)
+{
+    const bool leaps = ahead_ns - KAP_MAX(d->input.ahead_ns, d->input.position_ns - d->now) > CLOCK_JUMPS_NS;
+    d->input.behind_at = !leaps ? 0 : d->input.behind_at ? d->input.behind_at : d->now;
+    return leaps && d->now - d->input.behind_at < CLOCK_JUMPS_NS;
+}
+
+/* A step of the leader's own clock applies at once, as on a single server. The difference from a former leader is slewed, as a
+ * jump would shorten an interval of `deadman`. */
+static void adjust_clock(struct kap_delivery *d)
+{
+    const int64_t wall_ahead_ns = read_wall_ahead(d), off_ns = wall_ahead_ns - d->input.ahead_ns;
+    const int64_t most_ns = (d->now - d->input.slewed_at) / SLEW;
+    d->input.slewed_at = d->now;
+    if (doubts_leap(d, wall_ahead_ns))
+        return;
+    const bool was_set = llabs(wall_ahead_ns - d->input.wall_ahead_ns) > KAP_SILENCE_NS;
+    d->input.wall_ahead_ns = wall_ahead_ns;
+    if (!was_set && llabs(off_ns) <= CLOCK_JUMPS_NS) {
+        d->input.ahead_ns += KAP_MAX(KAP_MIN(off_ns, most_ns), -most_ns);
+        return;
+    }
+    if (off_ns < 0) /* Followers see a step back only between two entries: see follow_clock(). */
+        append_empty(d);
+    d->input.ahead_ns += off_ns;
+    d->input.clock_ns = d->now + d->input.ahead_ns;
 }
 
 /* ---- whether the leader adds entries ---- */
@@ -194,7 +228,7 @@ static void count_members(struct kap_delivery *d)
 /* A minority refuses a balanced write, so that one shows nothing. */
 static bool counts_as_data(const struct kap_delivery *d, const struct kap_delivery_write *w)
 {
-    return w->is_data && !(w->is_balanced && d->input.is_minority);
+    return w->points && !(w->is_balanced && d->input.is_minority);
 }
 
 /* Data that keep arriving show that the others are down or in another partition. */
@@ -202,6 +236,12 @@ static void note_data(struct kap_delivery *d)
 {
     if (d->input.unsure_at && !d->input.data_at)
         d->input.data_at = d->now;
+}
+
+void input_note_rows(struct kap_delivery *d)
+{
+    note_data(d);
+    weight_add(d, 1, d->now);
 }
 
 static bool is_heard_follower(const struct kap_delivery *d, const struct peer *p)
@@ -226,14 +266,14 @@ static bool is_any_full(const struct kap_delivery *d)
     return latest_at && (!some_work || d->now - latest_at < KAP_TAKEOVER_NS);
 }
 
-bool input_has_network(const struct kap_delivery *d)
+static bool has_network(const struct kap_delivery *d)
 {
     return d->input.data_at && d->now - d->input.data_at >= REACHED_NS;
 }
 
 static bool holds_input(const struct kap_delivery *d)
 {
-    return d->input.unsure_at && !input_has_network(d);
+    return d->input.unsure_at && !has_network(d);
 }
 
 /* A write from before the members were missed does not wait for further data, as its client may send none for a long time. If this
@@ -272,7 +312,7 @@ void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r)
 {
     const uint64_t view = get_number(r), digest = get_word(r);
     const int64_t arrived_ns = (int64_t)get_word(r);
-    const bool is_data = get_number(r);
+    const uint32_t points = (uint32_t)get_number(r);
     /* A write from before this member led would overtake earlier ones, which are all sent again. One from a member
      * that has left the view may have waited in the network, while that member has processed it. It comes with the merge. */
     if (r->bad || d->view.role != LEADS || view < d->view.leads_from || !view_has(d, from->contact.process))
@@ -280,12 +320,12 @@ void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r)
     const size_t n = is_in_log(d, digest) ? 0 : r->in.n;
     struct received_write *w = kap_alloc(sizeof *w + n);
     *w = (struct received_write){
-        .digest = digest, .arrived_ns = arrived_ns, .is_data = is_data, .is_known = n < r->in.n, .n = n
+        .digest = digest, .arrived_ns = arrived_ns, .points = points, .is_known = n < r->in.n, .n = n
     };
     memcpy(w->bytes, r->in.p, n);
     *(from->input.first ? &from->input.last->next : &from->input.first) = w;
     from->input.last = w;
-    if (is_data)
+    if (points)
         note_data(d);
 }
 
@@ -315,7 +355,9 @@ static void append_received(struct kap_delivery *d, struct peer *from)
     if (w->is_known || is_in_log(d, w->digest)) { /* The sender may have joined after that entry. */
         link_part(from, PART_WRITE_KNOWN, digest_text(&w->digest));
     } else {
-        append(d, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n), w->is_data);
+        append(d, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n), w->points);
+        if (!w->arrived_ns)
+            d->input.brought_ns = d->input.clock_ns;
     }
     drop_received(from);
 }
@@ -332,17 +374,17 @@ static bool yields_to_brought(const struct kap_delivery *d)
 /* The oldest write comes first: a member that was cut off lacks the points before its own. */
 static void append_all(struct kap_delivery *d)
 {
-    for (bool is_slewed = false; may_append(d); is_slewed = true) {
+    for (bool is_adjusted = false; may_append(d); is_adjusted = true) {
         const struct kap_delivery_write *own = d->input.unlogged;
         struct peer *other = first_to_write(d);
         if ((!own && !other) || ((!other || other->input.first->arrived_ns) && yields_to_brought(d)))
             return;
-        if (!is_slewed)
-            slew_clock(d);
+        if (!is_adjusted)
+            adjust_clock(d);
         if (other && (!own || other->input.first->arrived_ns < own->arrived_at + d->input.ahead_ns)) {
             append_received(d, other);
         } else if (own) {
-            append(d, own->digest, own->arrived_at + d->input.ahead_ns, own->bytes, own->is_data);
+            append(d, own->digest, own->arrived_at + d->input.ahead_ns, own->bytes, own->points);
         }
     }
 }
@@ -391,7 +433,7 @@ static void send_writes(struct kap_delivery *d, struct peer *leader)
         put_number(&d->blob, d->view.number);
         put_word(&d->blob, w->digest);
         put_word(&d->blob, w->is_brought ? 0 : (uint64_t)(w->arrived_at + d->input.ahead_ns));
-        put_number(&d->blob, counts_as_data(d, w));
+        put_number(&d->blob, counts_as_data(d, w) ? w->points : 0);
         kap_buf_add(&d->blob, w->bytes);
         link_part(leader, PART_WRITE, kap_buf_str(&d->blob));
     }
@@ -423,12 +465,13 @@ static void answer(struct kap_delivery *d, struct kap_delivery_write *before, bo
 static void refuse_overdue(struct kap_delivery *d)
 {
     const bool is_cut_off = d->input.is_minority && d->input.unsure_at && d->now - d->input.unsure_at >= REFUSE_NS;
-    if (!is_cut_off && d->now - d->input.looked_at < LOOK_NS)
+    const bool has_left = d->view.role == OUTSIDE;
+    if (!is_cut_off && !has_left && d->now - d->input.looked_at < LOOK_NS)
         return;
     d->input.looked_at = d->now;
     for (struct kap_delivery_write *before = NULL, *w; (w = before ? before->next : d->input.first);) {
         const bool is_overdue = w->patience_ns && d->now - w->arrived_at >= w->patience_ns;
-        if ((is_cut_off && w->is_balanced) || is_overdue)
+        if ((is_cut_off && w->is_balanced) || (has_left && w->is_of_side) || is_overdue)
             answer(d, before, false);
         else
             before = w;
@@ -500,6 +543,8 @@ void kap_delivery_brought_all(struct kap_delivery *d)
 {
     delivery_input(d);
     d->input.is_merging &= d->view.role == OUTSIDE; /* A merge that ends outside of its view has failed. */
+    if (d->view.role != OUTSIDE)
+        apart_end(d);
     d->input.holds_until = 0;
     d->input.last_brought = NULL;
 }
@@ -579,6 +624,8 @@ void input_step(struct kap_delivery *d, enum kap_delivery_step step)
 
 void input_begin_leading(struct kap_delivery *d)
 {
+    d->input.wall_ahead_ns = read_wall_ahead(d);
+    d->input.behind_at = 0;
     d->input.gathers_until = d->view.n > 1 ? d->now + GATHER_NS : 0;
     if (d->input.is_merging && d->view.n == 1) { /* Its tasks have a gap, and must not replace those of another view. */
         d->input.is_merging = false;
@@ -593,7 +640,7 @@ void input_admit(struct kap_delivery *d, int64_t position_ns)
     if (!d->input.reader.entry)
         return;
     d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns + KAP_MS);
-    append(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""), false);
+    append_empty(d);
 }
 
 void input_tick(struct kap_delivery *d)
@@ -637,7 +684,7 @@ void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns, bool ru
     d->input.fed = runs_tasks;
     d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns);
     d->input.clock_ns = kap_clock_wall(d->config.clock);
-    d->input.ahead_ns = d->input.clock_ns - d->now;
+    d->input.ahead_ns = d->input.wall_ahead_ns = d->input.clock_ns - d->now;
 }
 
 void kap_delivery_load_input(struct kap_delivery *d, int64_t position_ns)

@@ -11,11 +11,12 @@
 
 struct kap_delivery_write { /* belongs to the driver, which keeps it until it is answered */
     struct kap_str bytes;   /* "": a tick, which only makes time pass */
-    uint64_t digest;  /* equal for equal bytes: the log has such writes once, if they arrive at about the same time */
-    bool is_data;     /* it has come from outside, which shows that this member has a network */
-    bool is_balanced; /* its client can use another member, so a minority refuses it */
-    bool is_brought;  /* its points are from the former view of this member: see kap_delivery_brought_all() */
-    bool is_looped;   /* a task has made its points from those of an earlier entry */
+    uint64_t digest; /* equal for equal bytes: the log has such writes once, if they arrive at about the same time */
+    uint32_t points; /* from outside, which show that this member has a network; 0: the server has made the write */
+    bool is_of_side; /* it reports what this member could not reach, so it is refused when the member leaves its view */
+    bool is_balanced;    /* its client can use another member, so a minority refuses it */
+    bool is_brought;     /* its points are from the former view of this member: see kap_delivery_brought_all() */
+    bool is_looped;      /* a task has made its points from those of an earlier entry */
     int64_t patience_ns; /* it is refused if it is not committed in this time; 0: never */
 
     struct kap_delivery_write *next; /* This and the rest belong to the protocol. */
@@ -46,6 +47,12 @@ struct kap_delivery_reader {
     void (*ticked)(void *ctx);                               /* after each kap_delivery_tick(); may be NULL */
     void (*response)(void *ctx, uint64_t key, int64_t code); /* each one without data (calls.h); may be NULL */
     void *ctx;
+    /* For the end of a partition; both may be NULL. On the winner's leader: its tasks will judge the points that a member brings
+     * from after this position. 0: some tasks do not run. */
+    int64_t (*judges_after)(void *ctx);
+    /* On a loser: it brings its points after this position; INT64_MAX: none. 0: the winner, which has lacked `outside` members
+     * for `apart_ns`, may not run all tasks. */
+    int64_t (*brings_after)(void *ctx, size_t outside, int64_t apart_ns);
 };
 
 /* Before the first input. */

@@ -32,7 +32,7 @@ void put_record(struct kap_buf *b, const struct source *s)
     put_signed(b, r->message_ns);
     put_signed(b, r->raised_ns);
     put_number(b, r->is_of_batch);
-    put_number(b, r->is_of_other_log);
+    put_number(b, r->is_loaded);
     put_signed(b, r->level);
     put_number(b, r->total);
 }
@@ -46,7 +46,7 @@ struct source *get_record(struct kap_delivery *d, struct reader *r, struct recor
     ret->message_ns = get_signed(r);
     ret->raised_ns = get_signed(r);
     ret->is_of_batch = get_number(r) != 0;
-    ret->is_of_other_log = get_number(r) != 0;
+    ret->is_loaded = get_number(r) != 0;
     ret->level = (int8_t)get_signed(r);
     ret->total = (uint32_t)get_number(r);
     return r->bad ? NULL : source_of(d, key);
@@ -99,6 +99,7 @@ void join_on_send_changes(struct kap_delivery *d, struct peer *from, struct read
     /* A member may have been on a side of its own without knowing it, as it took silent members for ones without a view. */
     if (d->log.last > since && !d->log.restarted)
         input_note_apart(d);
+    apart_begin(d, from, since, r->in.n ? get_signed(r) : 0); /* Kapacitor 0.3.0 does not send that position. */
     sync_begin(d, from, since);
 }
 
@@ -113,6 +114,8 @@ static void forget_places(struct kap_delivery *d, uint64_t last)
     }
     i = 0;
     for (struct source *s; (s = kap_table_next(&d->sources.by_key, &i));) {
+        if (apart_retracts_record(d, &s->record))
+            source_set_record(s, &(struct record){ 0 }, 0);
         s->record.index = (uint32_t)KAP_MIN(record_index(&s->record, d->log.last), last);
     }
 }
@@ -210,6 +213,7 @@ void join_on_request(struct kap_delivery *d, struct peer *from, struct reader *r
     from->join.agreed = in_common(d, terms, n, UINT64_MAX);
     put_number(&b, from->join.since);
     put_number(&b, from->join.round);
+    put_signed(&b, d->input.reader.judges_after ? d->input.reader.judges_after(d->input.reader.ctx) : 0);
     link_part(from, PART_SEND_CHANGES, kap_buf_str(&b));
 }
 
@@ -346,7 +350,6 @@ static void merge_event(struct kap_delivery *d, struct peer *from, struct reader
     }
     if (d->io.is_superseded && d->io.is_superseded(d->io.ctx, &ev, true)) /* Only one side has changed the task. */
         return;
-    report.is_of_other_log = true;
     lead_accept_for(d, s, &ev, &report, handlers, n); /* the deliveries to the other handlers have ended */
     if ((known = pending_find(d, ev.key)))
         note_waits(from, known->ev.key);
@@ -364,7 +367,6 @@ static void merge_record(struct kap_delivery *d, struct peer *from, struct reade
         return;
     if (is_behind) {
         from->join.has_unknown_events = true;
-        theirs.is_of_other_log = true;
         source_set_record(s, &theirs, d->log.last);
     } else {
         s->record.total = theirs.total;
@@ -422,6 +424,15 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
         d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
     if (differs)
         lead_log_state(d, c, how.is_newer ? latest : chain_latest(c));
+}
+
+/* The state, or its absence, becomes a change that the joining member lacks. */
+static void restore_retracted(struct kap_delivery *d, const struct peer *from, struct reader *r)
+{
+    const struct kap_str topic = get_text(r), id = get_text(r);
+    struct chain *c = r->bad ? NULL : chain_of(d, topic, id);
+    if (c && c->index <= from->join.since)
+        lead_log_state(d, c, chain_latest(c));
 }
 
 static void send_newest_again(struct kap_delivery *d)
@@ -503,6 +514,8 @@ void join_on_item(struct kap_delivery *d, struct peer *from, enum part part, str
         merge_record(d, from, r);
     else if (d->view.role == LEADS && part == PART_STATE)
         merge_state(d, from, r);
+    else if (d->view.role == LEADS && part == PART_RETRACTED)
+        restore_retracted(d, from, r);
     else if (d->view.role == LEADS && part == PART_CHANGES_SENT)
         welcome(d, from, r);
 }

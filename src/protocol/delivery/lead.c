@@ -230,8 +230,10 @@ void lead_end(struct kap_delivery *d)
     lead_pause(d);
     for (struct pending *e = d->pending.oldest; e; e = e->next)
         for (size_t i = 0; i < e->ntargets; i++)
-            if (e->targets[i].state == UNDER_WAY)
+            if (e->targets[i].state == UNDER_WAY) {
+                apart_note_sent(d, &e->targets[i]);
                 target_stop(d, &e->targets[i]); /* the next leader learns its outcome */
+            }
     nothing_is_due(d);
 }
 

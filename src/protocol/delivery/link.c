@@ -7,6 +7,9 @@ enum {
     AWAITS = 8,
     IS_FULL = 16,
     BRINGS = 32,
+    HAS_WEIGHT = 64,
+    WEIGHT_IS_LONG = 128,
+    WEIGHT_SHIFT = 16, /* The points share the number of the flags, where Kapacitor 0.3.0 ignores them. */
     /* sent and not acknowledged; more would make the other side work for longer than milliseconds */
     WINDOW_BYTES = 512 << 10
 };
@@ -84,6 +87,11 @@ void link_free(struct link *l)
 
 /* ---- sending ---- */
 
+static uint64_t pack_weight(struct weight w)
+{
+    return (w.is_known ? HAS_WEIGHT : 0) | (w.is_long ? WEIGHT_IS_LONG : 0) | w.points << WEIGHT_SHIFT;
+}
+
 static void put_head(const struct kap_delivery *d, const struct peer *p, uint64_t number, struct kap_buf *b)
 {
     kap_buf_addc(b, MESSAGE_DIRECT);
@@ -95,7 +103,7 @@ static void put_head(const struct kap_delivery *d, const struct peer *p, uint64_
     put_number(b, p->link.in_number);
     put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_may_go(d) ? LEAVES : 0) |
                       (d->log.incomplete ? INCOMPLETE : 0) | (d->input.first ? AWAITS : 0) |
-                      (d->input.full_at ? IS_FULL : 0) | (input_brings(d) ? BRINGS : 0));
+                      (d->input.full_at ? IS_FULL : 0) | (input_brings(d) ? BRINGS : 0) | pack_weight(d->weight.shown));
     put_number(b, d->view.role);
     put_number(b, d->view.number);
     put_word(b, d->view.leader);
@@ -267,6 +275,7 @@ static bool get_head(struct reader *r, struct head *h)
     h->committed = get_number(r);
     h->status.fed = get_number(r);
     h->status.latest_ns = get_signed(r);
+    h->status.weight = (struct weight){ h->flags >> WEIGHT_SHIFT, h->flags & HAS_WEIGHT, h->flags & WEIGHT_IS_LONG };
     h->status.awaits = h->flags & AWAITS;
     h->status.is_full = h->flags & IS_FULL;
     h->status.brings = h->flags & BRINGS;

@@ -186,7 +186,14 @@ void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body)
 
 /* ---- what an entry changes ---- */
 
-enum { TELLS_CHANGES = 1, AGAIN = 2, OF_BATCH = 4, IS_DECIDED = 8, HELD_BACK = 16, IS_OWED = 32, OF_OTHER_LOG = 64 };
+enum {
+    TELLS_CHANGES = 1,
+    AGAIN = 2,
+    OF_BATCH = 4,
+    IS_DECIDED = 8,
+    HELD_BACK = 16,
+    IS_OWED = 32
+}; /* Kapacitor 0.3.0 also sets 64. */
 
 void put_latest(struct kap_buf *b, struct latest latest)
 {
@@ -219,8 +226,7 @@ void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const str
     put_signed(b, report->previous);
     put_number(b, (report->tells_changes ? TELLS_CHANGES : 0) | (ev->again ? AGAIN : 0) |
                       (report->is_of_batch ? OF_BATCH : 0) | (ev->is_decided ? IS_DECIDED : 0) |
-                      (ev->held_back ? HELD_BACK : 0) | (ev->is_owed ? IS_OWED : 0) |
-                      (report->is_of_other_log ? OF_OTHER_LOG : 0));
+                      (ev->held_back ? HELD_BACK : 0) | (ev->is_owed ? IS_OWED : 0));
     put_number(b, report->ordinal);
     put_text(b, ev->blob);
 }
@@ -244,7 +250,6 @@ void get_event(struct reader *r, struct kap_delivery_event *ev, struct report *r
     ev->again = flags & AGAIN;
     ev->is_owed = flags & IS_OWED;
     report->is_of_batch = flags & OF_BATCH;
-    report->is_of_other_log = flags & OF_OTHER_LOG;
     ev->is_decided = flags & IS_DECIDED;
     ev->held_back = flags & HELD_BACK;
     report->ordinal = (uint32_t)get_number(r);

@@ -1,4 +1,5 @@
 sources += files(
+    'apart.c',
     'calls.c',
     'commands.c',
     'delivery.c',
@@ -17,4 +18,5 @@ sources += files(
     'sources.c',
     'sync.c',
     'view.c',
+    'weight.c',
 )

@@ -214,6 +214,8 @@ void pending_delivered(struct kap_delivery *d, struct pending *e, const char *ha
         return;
     if (t->state == UNDER_WAY)
         d->pending.under_way--;
+    if (verdict != KAP_DELIVERY_DROPPED)
+        apart_note_sent(d, t);
     dequeue(e->chain, t);
     t->state = DONE;
     const uint64_t view_from = d->log.nterms ? d->log.terms[d->log.nterms - 1].from : 0;

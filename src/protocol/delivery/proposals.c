@@ -94,7 +94,7 @@ static bool is_old(const struct kap_delivery *d, const struct proposal *p)
 /* False: it stays. */
 static bool settle(struct kap_delivery *d, struct proposal *p)
 {
-    if (is_old(d, p)) {
+    if (is_old(d, p) || apart_retracts_proposal(d, &p->ev)) {
         d->stats.old++;
         proposal_free(d, p);
     } else if (d->view.role == LEADS) {

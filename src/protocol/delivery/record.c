@@ -74,7 +74,7 @@ struct output_id record_resume(const struct record *r, struct pace *own, const s
                                const struct record_context *context)
 {
     /* A log has each point once, but two logs may have the same one. */
-    const bool has_new_point = is_of_later_entry(r, ev) && !r->is_of_other_log && !context->is_of_former_log;
+    const bool has_new_point = is_of_later_entry(r, ev) && !context->is_of_former_log;
     if (context->is_single || has_new_point || changes_at_the_same_time(r, ev) ||
         (own->state == PACE_UNSURE && follows(r, ev, context->is_quiet)) ||
         (context->is_quiet && is_out_of_reach(r, ev, context->wall_ns)))
@@ -108,7 +108,7 @@ void record_accept(struct record *r, const struct report *report, uint64_t index
     r->message_ns = report->message_ns;
     r->raised_ns = report->raised_ns;
     r->is_of_batch = report->is_of_batch;
-    r->is_of_other_log = report->is_of_other_log;
+    r->is_loaded = report->is_loaded;
     r->level = (int8_t)report->level;
     r->index = (uint32_t)index;
     r->known = true;

@@ -24,7 +24,7 @@ struct report {
     int64_t raised_ns;  /* see struct kap_delivery_event */
     int32_t level, previous;
     bool tells_changes, derived, is_of_batch;
-    bool is_of_other_log; /* see struct record */
+    bool is_loaded; /* see struct record */
 };
 
 /* The latest accepted event of a source. There may be hundreds of thousands. */
@@ -37,8 +37,8 @@ struct record {
     int8_t level;
     bool known; /* an event was accepted */
     bool is_of_batch : 1;
-    /* It was accepted before a restart of all members, or on the other side of a partition. Its point may arrive again. */
-    bool is_of_other_log : 1;
+    bool is_loaded : 1;  /* from the disk: an earlier process has accepted the event */
+    bool sent_apart : 1; /* see struct chain */
 };
 
 /* The number of the log entry. The record contains its lower half, and the log ends at `last`. */
@@ -63,7 +63,7 @@ struct pace {
 };
 
 struct record_context {
-    bool is_of_former_log; /* The event's entry is in a log that this member has given up. */
+    bool is_of_former_log; /* The event's entry is in a log that this member has given up, or was brought from one. */
     bool is_single;        /* no other replica raises the event */
     bool is_quiet;         /* the record has not changed for longer than replicas usually lag */
     int64_t wall_ns;

@@ -50,13 +50,14 @@ struct report source_report(const struct kap_delivery *d, struct source *s, cons
                              .derived = ev->derived,
                              .is_of_batch = ev->batch_ns != 0 };
     /* A crash may come between storing the events of a query and recording it as made. The next process makes it again. */
-    const bool is_same_query = d->nlisted == 0 && !ev->is_single && s->record.is_of_other_log && ev->raised_ns &&
+    const bool is_same_query = d->nlisted == 0 && !ev->is_single && s->record.is_loaded && ev->raised_ns &&
                                ev->raised_ns == s->record.raised_ns && ev->level == s->record.level;
     if (!record_has(&s->record, &report) || (s->own.state == PACE_IN_STEP && !is_single) || is_same_query ||
         !has_rule(d, KAP_DELIVERY_RESUME))
         return report;
     const struct record_context context = {
-        .is_of_former_log = ev->raised_ns <= d->view.given_up_ns,
+        .is_of_former_log = ev->raised_ns <= d->view.given_up_ns ||
+                            (ev->derived && ev->raised_ns <= d->input.brought_ns),
         .is_single = is_single,
         .is_quiet = record_index(&s->record, d->log.last) <= log_last_at(d, d->now - QUIET_NS),
         .wall_ns = kap_clock_wall(d->config.clock),
@@ -68,7 +69,9 @@ struct report source_report(const struct kap_delivery *d, struct source *s, cons
 void source_set_record(struct source *s, const struct record *record, uint64_t index)
 {
     const uint8_t used = s->record.used;
+    const bool sent_apart = s->record.sent_apart;
     s->record = *record;
+    s->record.sent_apart |= sent_apart;
     s->record.used = used;
     s->record.index = (uint32_t)index;
     s->own.state = PACE_UNSURE;

@@ -70,6 +70,14 @@ static void send_state(struct kap_delivery *d, struct peer *to, const struct cha
     link_part(to, PART_STATE, kap_buf_str(&b));
 }
 
+static void send_retraction(struct peer *to, const struct chain *c)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    put_text(&b, chain_topic(c));
+    put_text(&b, chain_id(c));
+    link_part(to, PART_RETRACTED, kap_buf_str(&b));
+}
+
 /* ---- one item after the other ---- */
 
 static void next_step(struct sync *g)
@@ -93,7 +101,7 @@ static void next_event(struct kap_delivery *d, struct peer *p)
     g->event = e->next;
     if (!g->admits && e->index <= g->since && waiting(e) == e->ntargets)
         link_part(p, PART_PENDING, key_text(&e->ev.key));
-    else
+    else if (!apart_retracts_event(d, e))
         send_event(p, e);
 }
 
@@ -115,14 +123,17 @@ static void next_record(struct kap_delivery *d, struct peer *p)
     struct sync *g = &p->sync;
     const uint64_t since = g->admits ? 0 : g->since; /* a restarted member has none */
     const struct source *s = next_item(&d->sources.by_key, g);
-    if (s && s->record.known && (since == 0 || record_index(&s->record, d->log.last) > since))
+    if (s && s->record.known && (since == 0 || record_index(&s->record, d->log.last) > since) &&
+        !apart_retracts_record(d, &s->record))
         send_record(p, s);
 }
 
 static void next_state(struct kap_delivery *d, struct peer *p)
 {
     const struct chain *c = next_item(&d->pending.chains, &p->sync);
-    if (c)
+    if (c && apart_retracts_state(d, c))
+        send_retraction(p, c);
+    else if (c)
         send_state(d, p, c);
 }
 

@@ -11,7 +11,6 @@
 #define ANSWER_NS (3 * KAP_S)      /* without an answer another leader is asked */
 #define GREETING_NS (800 * KAP_MS) /* in which members that were just added are heard */
 #define OTHERS_NS (200 * KAP_MS)   /* for the larger part of a cluster: the others are probably down */
-enum { FED_SECONDS = 10 };         /* more than two sides with data can differ by after a takeover */
 
 bool view_has(const struct kap_delivery *d, uint64_t process)
 {
@@ -62,6 +61,7 @@ void view_set(struct kap_delivery *d, uint64_t number, const struct view_member 
         return;
     }
     d->view.role = d->view.leader == d->process ? LEADS : FOLLOWS;
+    apart_note_view(d);
     if (joins)
         input_step(d, KAP_DELIVERY_JOINED);
     if (d->view.leader != leader_before || (d->view.role == LEADS && !led))
@@ -359,18 +359,33 @@ size_t view_size(const struct kap_delivery *d)
     return n;
 }
 
-/* A complete view is stronger than an incomplete one, then a larger one than a smaller one, then one that has had data for
- * longer. But size does not make up for many seconds of data, as the tasks of the stronger view continue. */
+/* The tasks of the stronger view continue. A complete view is stronger than an incomplete one, then one with clearly more points,
+ * then the larger one, then one that has had data for longer. */
 struct strength {
     bool incomplete;
     uint64_t size, fed, number, leader;
+    struct weight weight;
 };
+
+/* Sides that get all data differ a little, as clients write to them at different moments. After a short partition that may be
+ * the whole difference. Many more seconds with data count too, as both weights may be mostly from an earlier absence. */
+static bool has_more_data(struct strength a, struct strength b)
+{
+    const bool is_fed_longer = a.fed >= b.fed + FED_SECONDS;
+    if (!a.weight.is_known || !b.weight.is_known)
+        return is_fed_longer;
+    if (!a.weight.is_long && !b.weight.is_long)
+        return a.size == b.size ? a.weight.points > 2 * (b.weight.points + 1) : is_fed_longer;
+    return a.weight.points > b.weight.points + (is_fed_longer ? 0 : b.weight.points / 4 + 1);
+}
 
 static bool is_stronger(struct strength a, struct strength b)
 {
     if (a.incomplete != b.incomplete)
         return b.incomplete;
-    if (a.size != b.size && a.fed < b.fed + FED_SECONDS && b.fed < a.fed + FED_SECONDS)
+    if (has_more_data(a, b) || has_more_data(b, a))
+        return has_more_data(a, b);
+    if (a.size != b.size)
         return a.size > b.size;
     if (a.fed != b.fed)
         return a.fed > b.fed;
@@ -380,7 +395,7 @@ static bool is_stronger(struct strength a, struct strength b)
 static struct strength strength_of(const struct peer *p)
 {
     return (struct strength){ p->contact.status.incomplete, p->contact.status.size, p->contact.status.fed,
-                              p->contact.status.number, p->contact.process };
+                              p->contact.status.number,     p->contact.process,     p->contact.status.weight };
 }
 
 static bool is_fresh(const struct kap_delivery *d, const struct peer *p)
@@ -524,7 +539,7 @@ static bool has_better(struct kap_delivery *d)
     const struct peer *p = has_rule(d, KAP_DELIVERY_ONE_VIEW) ? best_leader(d) : NULL;
     if (!p || is_exiting(p) ||
         !is_stronger(strength_of(p), (struct strength){ leader_is_incomplete(d), view_size(d), d->input.fed,
-                                                        d->view.number, d->view.leader })) {
+                                                        d->view.number, d->view.leader, d->weight.shown })) {
         d->view.better_at = 0;
         return false;
     }
@@ -603,7 +618,7 @@ void view_tick(struct kap_delivery *d)
         resume(d);
     if (d->view.role != OUTSIDE && has_better(d)) {
         d->view.given_up_ns = KAP_MAX(d->now + d->input.ahead_ns, d->input.clock_ns);
-        view_leave(d, "a larger view exists");
+        view_leave(d, "a stronger view exists");
     }
     view_look_for_rivals(d);
     answer_claims(d);

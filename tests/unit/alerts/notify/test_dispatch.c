@@ -720,19 +720,6 @@ TEST(isolated_members_wait_for_a_stable_network)
     sink_close(s);
 }
 
-TEST(a_fresh_event_does_not_wait_where_the_network_is_known_to_work)
-{
-    struct rig r;
-    rig_open_still(&r, false);
-    kap_dispatch_lease(r.d, INT64_MAX, &(struct kap_caution){ 3 * KAP_S, still_ns, KAP_S });
-    struct http_sink *s = sink_open(0);
-    define(&r, "h", "http", s->port, 0);
-    send_one(&r, "h", "a", 0);
-    assert_true(wait_for(&r.sent, 1)); /* The clock stands still. */
-    rig_close(&r);
-    sink_close(s);
-}
-
 int main(void)
 {
     return run_all_tests(NULL, NULL);

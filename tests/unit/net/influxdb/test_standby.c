@@ -150,6 +150,29 @@ TEST(a_slow_influxdb_is_waited_for)
     end(s);
 }
 
+TEST(doubted_points_wait_until_they_are_trusted_dropped_or_too_old)
+{
+    static const char *const tasks[] = { "old", "lost", "won" }, *const lines[] = { "a\n", "b\n", "c\n" };
+    KAP_AUTO_BUF struct kap_buf cluster = { 0 };
+    struct kap_standby *s = begin(1 << 20);
+    for (int i = 0; i < 3; i++) {
+        const struct kap_influxdb_write w = some("x", lines[i], 1);
+        kap_standby_hold_doubted(s, kap_str(tasks[i]), &w, S, (10 + i) * S);
+    }
+    hold(s, "lost", "x", "d\n", 1, 10 * S);
+    assert_int_equal(kap_standby_tick(s, 9 * S, NULL, NULL), 10 * S);
+    assert_string_equal(written.p, "");
+    assert_int_equal(kap_standby_drop_doubted(s, KAP_STR("lost")), 1);
+    (void)kap_standby_tick(s, 10 * S, NULL, NULL);
+    assert_string_equal(written.p, "x/d: a\nx/d: d\n");
+    assert_true(kap_standby_find_doubted(s, &cluster));
+    assert_string_equal(cluster.p, "x");
+    kap_standby_trust_doubted(s);
+    assert_int_equal(kap_standby_tick(s, 10 * S, NULL, NULL), INT64_MAX);
+    assert_string_equal(written.p, "x/d: a\nx/d: d\nx/d: c\n");
+    end(s);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);

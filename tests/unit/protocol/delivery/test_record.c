@@ -139,17 +139,18 @@ TEST(entries_order_the_events_of_one_time_for_a_replica_with_a_transferred_state
     }
 }
 
-TEST(a_late_point_of_a_later_entry_is_new_unless_it_may_be_from_another_log)
+TEST(a_late_point_of_a_later_entry_is_new_after_a_restart_but_not_in_a_former_log)
 {
     const struct kap_delivery_event first = { .time_ns = 10, .raised_ns = 100, .is_of_entry = true };
     const struct kap_delivery_event late = { .time_ns = 5, .raised_ns = 101, .is_of_entry = true };
-    for (int is_of_other_log = 0; is_of_other_log <= 1; is_of_other_log++) {
+    for (int is_of_former_log = 0; is_of_former_log <= 1; is_of_former_log++) {
+        const struct record_context context = { .is_of_former_log = is_of_former_log, .wall_ns = KAP_HOUR };
         struct record r = { 0 };
         struct pace donor = { 0 }, taker = { 0 };
         assert_true(raises(&r, &donor, &busy, first));
-        r.is_of_other_log = is_of_other_log;
-        assert_int_equal(raises(&r, &taker, &busy, late), !is_of_other_log);
-        assert_int_equal(raises(&r, &donor, &busy, late), is_of_other_log);
+        r.is_loaded = true;
+        assert_int_equal(raises(&r, &taker, &context, late), !is_of_former_log);
+        assert_int_equal(raises(&r, &donor, &busy, late), is_of_former_log);
     }
 }
 
