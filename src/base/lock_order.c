@@ -47,7 +47,6 @@ static const char *const order[] = {
     "listeners/tcp",
     "listeners/udp",
     "batch",
-    "engine/holdings",
     "engine/lane_workers",
     "engine/worker:paused",
     "alerts",

@@ -251,6 +251,7 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
                                        .deadman = &d->deadman,
                                        .clock = &kap_clock_system,
                                        .checkpoints = d->checkpoints,
+                                       .data_dir = d->data_dir,
                                        .checkpoint_interval_ns = task->snapshot_interval_ns,
                                        .fill = { .influxdb = task->fill ? d->influxdb : NULL,
                                                  .log = d->input_log,
@@ -457,11 +458,11 @@ static void start_tasks(struct kap_daemon *d)
     const struct kap_config_task *task = kap_config_section(d->config, "task");
     struct kap_peer other;
     const bool is_alone = kap_peers_list(d->peers, &other, 1) == 0;
-    struct kap_recovery *unsaved = is_alone
-                                       ? kap_input_log_read_unsaved(d->input_log, d->engine, task->snapshot_interval_ns)
-                                       : NULL;
+    struct kap_recovery *unsaved = is_alone ? kap_input_log_plan_restart(d->input_log, task->snapshot_interval_ns, true)
+                                            : NULL;
     kap_tasks_start_from(d->tasks, unsaved);
     kap_recovery_unref(unsaved);
+    (void)kap_engine_await_tasks(d->engine, 2 * KAP_S); /* A longer replay goes on while the server takes writes. */
 }
 
 static enum kap_status start(struct kap_daemon *d, struct kap_error *err)

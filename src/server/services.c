@@ -176,7 +176,7 @@ static void http_once(void *ctx, const struct kap_request_origin *origin, const 
     do {
         is_known = kap_once_run_work(s->once, &work, &result) == KAP_ONCE_KNOWN;
         kap_buf_done(&result.data);
-    } while (is_known && (result.code & ~STATUS_MASK) != r.digest && !origin->may_differ && !r.was_sent);
+    } while (is_known && (result.code & ~STATUS_MASK) != r.digest && !r.was_sent);
     if (is_known)
         *ret = (struct kap_http_reply){ .status = (int)(result.code & STATUS_MASK),
                                         .body = KAP_STR("the log of another member has the response"),

@@ -135,6 +135,17 @@ void kap_segment_seek(struct kap_segment_reader *r, uint64_t at)
     r->at = exists ? at : r->at;
 }
 
+bool kap_segment_follow(struct kap_segment_reader *r)
+{
+    struct stat st;
+    if (fstat(r->fd, &st) != 0 || (uint64_t)st.st_size <= r->bytes)
+        return false;
+    r->bytes = (uint64_t)st.st_size;
+    kap_buf_reset(&r->window);
+    kap_segment_seek(r, r->at);
+    return true;
+}
+
 static enum kap_segment_end read_record(struct kap_segment_reader *r, uint64_t at, struct kap_segment_record *ret)
 {
     const struct kap_str head = kap_segment_bytes(r, at, r->format->record_head_bytes);

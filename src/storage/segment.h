@@ -68,6 +68,8 @@ bool kap_segment_open(const struct kap_segment_format *f, const char *folder, ui
                       struct kap_segment_reader *ret);
 void kap_segment_close(struct kap_segment_reader *r); /* A closed or zeroed one is fine. */
 void kap_segment_seek(struct kap_segment_reader *r, uint64_t at);
+bool kap_segment_follow(
+    struct kap_segment_reader *r); /* Lets it read what was appended meanwhile. False: nothing was. */
 /* The next intact record, which is borrowed until the next call. False: r->end says why there is none. */
 bool kap_segment_next(struct kap_segment_reader *r, struct kap_segment_record *ret);
 /* Any n bytes, or fewer at the end of the file. They are borrowed until the next call. */

@@ -363,6 +363,13 @@ int64_t kap_checkpoint_time(const char *dir, struct kap_str task)
     return stat(path, &s) == 0 ? s.st_mtim.tv_sec * INT64_C(1000000000) + s.st_mtim.tv_nsec : 0;
 }
 
+uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task)
+{
+    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    struct stat s;
+    return stat(path, &s) == 0 ? (uint64_t)s.st_size : 0;
+}
+
 /* --- removing --- */
 
 void kap_checkpoint_remove(const char *dir, struct kap_str task)

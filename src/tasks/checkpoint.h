@@ -51,6 +51,7 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
                                     bool *changed, struct kap_error *err);
 /* When it was written, by the wall clock; 0: there is none. */
 int64_t kap_checkpoint_time(const char *dir, struct kap_str task);
+uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task); /* of its file; 0: there is none */
 /* Its position in the input log; 0: it has none, or that is damaged. False: there is no checkpoint. */
 bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_ns);
 void kap_checkpoint_remove(const char *dir, struct kap_str task);

@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
-#include "stream/engine/holdings.h"
+#include "stream/engine/held_input.h"
 #include "stream/engine/ordered.h"
 #include "stream/engine/recovery.h"
 #include "inputs/backfill/fill.h"
@@ -35,23 +35,23 @@
 #define MARGIN_NS KAP_MINUTE          /* by which the data may be behind the clock */
 #define SHORT_NS (10 * KAP_MINUTE)    /* these are read together, whatever their order */
 enum { AT_A_TIME = 256, LONGER = 4 }; /* LONGER: tasks with a past up to so many times as long are read together */
-enum { RELOADS_MAX = 64 };            /* that wait at a time: each holds a copy of its input */
+enum { RELOADS_MAX = 64 };            /* that wait at a time: each reads the keys of its held points */
 
 struct kap_fill {
     struct kap_fill *next;
     struct kap_fills *all;
     _Atomic unsigned refs; /* of the list, and of the start that uses the state */
     struct kap_definition *def;
-    struct kap_task_begin from;  /* how it begins without a past */
-    struct kap_holding *holding; /* NULL: `from` has held input */
-    char *sources;               /* what it reads */
+    struct kap_task_begin from; /* how it begins without a past */
+    struct kap_hold *hold;      /* NULL: `from` has held input */
+    char *sources;              /* what it reads */
     bool reads_influxdb, reads_log;
     int64_t held_ns;             /* in the input log: the points that arrive later are held */
-    int64_t recovered_ns;        /* see kap_fill_recovered(); 0: it was not called */
+    int64_t recovered_ns;        /* the position of the checkpoint of kap_fill_recover(); 0: there is none */
     struct kap_recovery *missed; /* of past.missed; NULL: there are none */
     int64_t reach_ns;
     int64_t due_ns, next_ns; /* monotonic: it begins in any case; it is read, or begins, not before */
-    enum { WAITS, IS_READ, IS_READY, HAS_BEGUN } step;
+    enum { WAITS, RECOVERS, IS_READ, IS_READY, HAS_BEGUN } step;
     struct kap_buf checkpoint;
     bool *kept; /* see kap_past_task.kept */
     struct kap_past_task past;
@@ -60,7 +60,6 @@ struct kap_fill {
 
 struct kap_fills {
     struct kap_tasks *tasks;
-    struct kap_holdings holdings;
     int64_t limit_ns, patient_until_ns;
     int64_t began_ns; /* by the wall clock */
     pthread_t thread, reader;
@@ -92,7 +91,7 @@ void kap_fill_drop(struct kap_fill *f)
         return;
     if (f->from.release)
         f->from.release(f->from.release_ctx);
-    kap_holding_release(f->holding);
+    kap_hold_free(f->hold);
     kap_point_set_unref(f->past.read);
     kap_recovery_unref(f->missed);
     kap_batch_clear(NULL, &f->past.missed);
@@ -175,7 +174,7 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
     int64_t reach_ns;
     if (!all || def->type != KAP_TASK_STREAM || from->has_state || from->is_last)
         return false;
-    if (from->has_moved && kap_recovery_continues(from->held.recovery, kap_tasks_position(all->tasks, def, from)))
+    if (kap_tasks_continues_moved(all->tasks, def, from))
         return false;
     const struct kap_task_filling *opt = &all->tasks->opt.fill;
     const bool reads_influxdb = kap_influxdb_check(opt->influxdb, KAP_STR(""), NULL) == KAP_OK;
@@ -199,24 +198,49 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
                             .past = { .id = def->id, .graph = kap_graph_ref(graph) } };
     if (kap_hold_is_of_reload(from->held.hold))
         f->past.hold = from->held.hold;
-    if (!from->held.hold) {
-        f->holding = kap_holding_use(&all->holdings, def->dbrps, def->ndbrps);
-        f->from.held.hold = kap_holding_points(f->holding);
-        f->from.held.since = 1;
-    }
     f->held_ns = from->held_ns ? from->held_ns : kap_engine_position(all->tasks->opt.engine);
+    if (!from->held.hold) {
+        f->from.held.hold = f->hold = kap_engine_hold(all->tasks->opt.engine, def->dbrps, def->ndbrps);
+        kap_task_select_held(f->hold, graph);
+        f->held_ns = kap_hold_position(f->hold);
+    }
+    f->past.measurements = f->from.held.hold;
     return true;
 }
 
-bool kap_fill_has_lost_past(const struct kap_fill *f)
+/* A stop or another start of the task waits for this call, so the checkpoint needs no change lock. */
+static void keep_recovered(void *fill, const struct kap_buf *state, int64_t position_ns)
 {
-    return reach_after_reload(f->all->tasks, f->def, f->past.graph) > 0;
+    struct kap_fill *f = fill;
+    struct kap_fills *all = f->all;
+    const bool is_kept = state &&
+                         kap_tasks_keep(all->tasks, f->def->id, kap_definition_fingerprint(f->def, f->past.graph),
+                                        kap_buf_str(state), position_ns);
+    kap_lock(&all->lock);
+    if (is_kept) {
+        f->past.recovered = KAP_STEAL(f->from.held.recovery); /* `from` keeps it until its release */
+        f->recovered_ns = position_ns;
+    }
+    f->step = WAITS;
+    f->due_ns = now_ns() + all->limit_ns;
+    pthread_cond_broadcast(&all->changed);
+    kap_unlock(&all->lock);
+    kap_fill_drop(f);
 }
 
-void kap_fill_recovered(struct kap_fill *f, int64_t position_ns)
+/* Alert nodes do not see the points that fill a task. So the points of the input log come first, and the filling continues from a
+ * new checkpoint. If that fails, the task gets them when it begins. So it does if a window has lost its state in a change, as the
+ * new checkpoint would hide that. */
+void kap_fill_recover(struct kap_fill *f, const struct kap_task_options *opt)
 {
-    f->past.recovered = KAP_STEAL(f->from.held.recovery); /* `from` keeps it until its release */
-    f->recovered_ns = position_ns;
+    const struct kap_tasks *t = f->all->tasks;
+    struct kap_error ignored;
+    if (!t->opt.checkpoints || (opt->snapshot_changed && reach_after_reload(t, f->def, f->past.graph) > 0))
+        return;
+    f->step = RECOVERS;
+    atomic_fetch_add(&f->refs, 1);
+    if (kap_engine_recover(t->opt.engine, opt, &(struct kap_recovery_sink){ keep_recovered, f }, &ignored) != KAP_OK)
+        keep_recovered(f, NULL, 0);
 }
 
 void kap_fill_queue(struct kap_fills *all, struct kap_fill *f)
@@ -434,7 +458,7 @@ static struct kap_fill *next_to_begin(const struct kap_fills *all, int64_t *ret_
     const int64_t now = now_ns();
     int64_t next_ns = INT64_MAX;
     for (struct kap_fill *f = all->first; f; f = f->next) {
-        if (f->step == HAS_BEGUN)
+        if (f->step == HAS_BEGUN || f->step == RECOVERS)
             continue;
         if (f->due_ns <= now || (f->step == IS_READY && f->next_ns <= now))
             return f;
@@ -587,13 +611,11 @@ struct kap_fills *kap_fills_new(struct kap_tasks *t)
     all->patient_until_ns = now_ns() + all->limit_ns;
     all->began_ns = kap_clock_wall(t->opt.clock);
     all->last = &all->first;
-    kap_holdings_init(&all->holdings, t->opt.engine);
     kap_mutex_init(&all->lock, "tasks/fill");
     pthread_cond_init(&all->changed, NULL);
     if (kap_thread_start(&all->thread, "filling", fills_main, all) == 0)
         return all;
     kap_log(KAP_LOG_WARN, "task_store", "tasks are not filled: cannot start a thread");
-    kap_holdings_done(&all->holdings);
     kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->changed);
     kap_free(all);
@@ -610,13 +632,13 @@ void kap_fills_free(struct kap_fills *all)
     pthread_cond_broadcast(&all->changed);
     kap_unlock(&all->lock);
     kap_thread_join(all->thread);
+    (void)kap_engine_await_tasks(all->tasks->opt.engine, INT64_MAX);
     while (all->first) {
         struct kap_fill *f = all->first;
         all->first = f->next;
         kap_fill_drop(f);
     }
     kap_free(all->why);
-    kap_holdings_done(&all->holdings);
     kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->changed);
     kap_free(all);

@@ -30,14 +30,29 @@ struct kap_definition {
     struct kap_str versions; /* packed: see versions.c. Of tasks only */
 };
 
+struct kap_log_mark { /* the input log at the time of a checkpoint: see struct kap_input_log_stats */
+    uint64_t written_bytes, points, left_out;
+    int64_t last_ns, complete_after_ns;
+    int64_t mono_ns;
+};
+
+struct kap_task_positions { /* see positions.c; 0: not known */
+    int64_t unchanged_ns;   /* its checkpoint, or the lack of one, holds up to this position */
+    int64_t outputs_ns;     /* its outputs up to this position were stored */
+};
+
 struct kap_running {      /* what was started here */
     int64_t run_ns;       /* of the definition; 0: nothing runs */
     uint64_t graph;       /* fingerprint of what runs, which may be older than the definition; 0: nothing runs yet */
     uint64_t generation;  /* counts the starts */
     uint64_t saved_moves; /* kap_engine_task_moves() of the state that was written last */
-    int64_t sought_ns;    /* see struct kap_task_here */
-    bool seeking;         /* nothing runs yet: the state is asked for */
-    bool leaving;         /* not placed here any more */
+    uint64_t saved_bytes; /* of that state */
+    struct kap_log_mark saved_at;
+    int64_t reach_ns; /* see stream/runtime/reach.h, also for the next */
+    bool is_replayable;
+    int64_t sought_ns; /* see struct kap_task_here */
+    bool seeking;      /* nothing runs yet: the state is asked for */
+    bool leaving;      /* not placed here any more */
 };
 
 struct kap_restart {    /* of a task that has failed */
@@ -62,6 +77,7 @@ struct kap_task_entry { /* in the table; under the table's lock */
     struct kap_restart restart;
     char *error; /* why it does not execute; NULL: nothing is wrong. Of this member only */
     struct kap_running running;
+    struct kap_task_positions positions;
     int64_t next_run_ns;       /* that a reload is about to start; 0: none is */
     struct kap_parked *parked; /* NULL: there is none */
 };
@@ -97,6 +113,9 @@ struct kap_tasks {
     bool has_unsynced_names;        /* The saver has renamed checkpoints since it has synced their folder. */
     int64_t save_at_ns;             /* when the saver writes all checkpoints; monotonic */
     _Atomic bool saves_again;
+    struct kap_log_mark round_at; /* of the saver's previous round over all tasks */
+    int64_t credit_bytes;         /* see postponing.c */
+    uint64_t positions_hash;      /* of the positions that the saver has stored last */
 };
 
 /* What a request asks for; strings are borrowed from `json`. */
@@ -202,9 +221,8 @@ void kap_fills_free(struct kap_fills *all);           /* NULL is fine. Tasks hav
 struct kap_fill;
 bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct kap_graph *graph,
                     const struct kap_task_begin *from, struct kap_fill **ret);
-bool kap_fill_has_lost_past(const struct kap_fill *f); /* Nodes that need the past have no state in the checkpoint. */
-/* The checkpoint has the points of the recovery now, up to this position. */
-void kap_fill_recovered(struct kap_fill *f, int64_t position_ns);
+/* Before kap_fill_queue(): the task replays its recovery in the background, and is filled afterwards. */
+void kap_fill_recover(struct kap_fill *f, const struct kap_task_options *opt);
 /* Under the change lock: the task seeks from now on, and kap_tasks_begin() starts it. `f` is taken. */
 void kap_fill_queue(struct kap_fills *all, struct kap_fill *f);
 bool kap_fills_has(struct kap_fills *all, struct kap_str id); /* it waits for its past; NULL is fine */
@@ -243,19 +261,43 @@ int64_t kap_tasks_apply_changes(void *tasks); /* the applier */
 /* Takes the change lock when the changes that other members have sent so far are applied. */
 void kap_tasks_lock_for_request(struct kap_tasks *t);
 
+struct kap_round_task { /* an enabled task at the beginning of a round of checkpoints */
+    struct kap_definition *def;
+    struct kap_running running;
+    int64_t position_ns; /* see kap_engine_task_position() */
+    uint64_t moves;      /* read after the position */
+    bool is_postponed;
+};
+
+/* postponing.c */
+void kap_tasks_note_graph(struct kap_tasks *t, struct kap_str id,
+                          struct kap_graph *graph); /* of a task that has started */
+struct kap_log_mark kap_tasks_mark_log(const struct kap_tasks *t);
+/* On the saver, as is the next one. Sets `is_postponed`, and reorders the tasks. */
+void kap_tasks_postpone_large(struct kap_tasks *t, struct kap_round_task *v, size_t n);
+void kap_tasks_check_log_reach(const struct kap_tasks *t, const struct kap_round_task *v, size_t n);
+
+/* positions.c */
+int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def,
+                           const struct kap_task_begin *from); /* see stream/engine/recovery.h */
+/* The task has moved here, and the input log has all points since its checkpoint. */
+bool kap_tasks_continues_moved(struct kap_tasks *t, const struct kap_definition *def,
+                               const struct kap_task_begin *from);
+void kap_tasks_place_replay(struct kap_tasks *t, const struct kap_definition *def,
+                            struct kap_task_begin *from); /* in from->held */
+void kap_tasks_load_positions(struct kap_tasks *t);
+void kap_tasks_store_positions(struct kap_tasks *t, const struct kap_round_task *v, size_t n); /* after the round */
+void kap_tasks_remove_positions(struct kap_tasks *t); /* under the change lock, when all tasks were saved at a stop */
+
 /* task_checkpoints.c; all but _start and _end under the change lock. No-ops when no checkpoints are wanted. */
 enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err);
 /* Stops a task so that the next start continues from its state. */
 void kap_tasks_pause(struct kap_tasks *t, struct kap_str id);
-/* Writes a checkpoint; a failure is logged. */
-void kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_str state, int64_t position_ns);
+/* Writes a checkpoint; a failure is logged, and returns false. */
+bool kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_str state, int64_t position_ns);
 /* The state to start with; nothing is appended when there is none that fits, which is logged. *changed: it is of an
  * earlier form of the task. */
 void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_buf *state, bool *changed);
-int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def,
-                           const struct kap_task_begin *from); /* see stream/engine/recovery.h */
-/* Its checkpoint is so recent that a recovery has the later points. */
-bool kap_tasks_is_saved_recently(struct kap_tasks *t, struct kap_str id);
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id);
 uint64_t kap_definition_fingerprint(const struct kap_definition *def, const struct kap_graph *graph);
 

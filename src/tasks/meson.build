@@ -9,6 +9,8 @@ sources += files(
     'folders.c',
     'load.c',
     'parked.c',
+    'positions.c',
+    'postponing.c',
     'record.c',
     'restart.c',
     'run.c',

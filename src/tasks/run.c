@@ -10,8 +10,6 @@
 
 #include <stdatomic.h>
 
-#define RELOAD_HELD_BYTES (64u << 20) /* of input; then input waits */
-
 bool kap_tasks_is_placed(const struct kap_tasks *t, struct kap_str id)
 {
     return t->opt.placed == NULL || t->opt.placed(t->opt.placed_ctx, id);
@@ -83,9 +81,7 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
         return KAP_OK;
     const int64_t old_run_ns = kap_tasks_running(t, def->id).run_ns;
     const bool holds = t->opt.engine && t->started && def->type == KAP_TASK_STREAM;
-    struct kap_hold *hold = holds ? kap_engine_hold_after(t->opt.engine, def->id, def->dbrps, def->ndbrps,
-                                                          RELOAD_HELD_BYTES)
-                                  : NULL;
+    struct kap_hold *hold = holds ? kap_engine_hold_after(t->opt.engine, def->id, def->dbrps, def->ndbrps) : NULL;
     struct kap_point_set *read = hold ? kap_engine_take_read(t->opt.engine, def->id) : NULL;
     if (hold) /* Other members wait for this state. Their own would lack the points since they stopped the task. */
         kap_tasks_set_next_run(t, def->id, def->run_ns);
@@ -99,7 +95,7 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
     struct reload *r = KAP_NEW(struct reload);
     *r = (struct reload){ .hold = hold, .read = read, .refs = 2 };
     const struct kap_task_begin from = {
-        .held = { .hold = hold, .since = 1, .read = read, .overlaps = overlaps },
+        .held = { .hold = hold, .read = read, .overlaps = overlaps },
         .release = reload_unref,
         .release_ctx = r,
     };

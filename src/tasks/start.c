@@ -13,9 +13,9 @@
 #include "base/mem.h"
 #include "base/thread.h"
 
+#include "inputs/backfill/sources.h"
 #include "stream/engine/held_input.h"
 #include "stream/engine/recovery.h"
-#include "tasks/checkpoint.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -25,7 +25,6 @@
 #define ENDING_NS (300 * KAP_MS) /* for starts that are under way when the server stops */
 #define AWAITED_NS (10 * KAP_S)  /* by who changed the task, without the change lock */
 #define UNSAVED_NS KAP_MINUTE    /* of queries that a batch task repeats when it has moved without a checkpoint */
-#define HELD_BYTES (16u << 20)   /* of input, on each worker */
 
 #define STILL_STARTING \
     "it is still starting: its script is large, or a file or server that it reads from does not respond; its input " \
@@ -65,6 +64,17 @@ struct kap_starts {
     bool ending, abandoned;
 };
 
+void kap_task_select_held(struct kap_hold *h, struct kap_graph *graph)
+{
+    struct kap_past_sources sources = { .cluster = KAP_STR("") };
+    kap_past_sources_add(&sources, graph, graph->dbrps, graph->ndbrps);
+    KAP_AUTO_FREE struct kap_held_measurement *v = KAP_ARRAY(struct kap_held_measurement, sources.n + 1);
+    for (size_t i = 0; i < sources.n; i++)
+        v[i] = (struct kap_held_measurement){ sources.v[i].db, sources.v[i].rp, sources.v[i].measurement };
+    kap_hold_select(h, v, sources.n);
+    kap_past_sources_done(&sources);
+}
+
 /* --- on the starter --- */
 
 static void take_change_lock(struct start *s)
@@ -93,36 +103,11 @@ static bool on_opened(void *ctx, struct kap_held *held)
     struct start *s = ctx;
     take_change_lock(s);
     if (s->hold)
-        *held = (struct kap_held){ .hold = s->hold,
-                                   .since = 1,
-                                   .recovery = held->recovery,
-                                   .position_ns = held->position_ns,
-                                   .is_outdated = held->is_outdated };
+        held->hold = s->hold;
     if (!is_wanted(s))
         return false;
-    if (held->hold && !kap_hold_complete(held))
-        kap_log(KAP_LOG_WARN, "task_store", "task starts with a gap: more points arrived before it than are kept",
-                kap_kv_n("task", s->def->id));
     kap_tasks_starting(s->tasks, s->def->id);
     return true;
-}
-
-/* Alert nodes do not see the points that fill a task. So the points of the input log come first, and the filling continues from a
- * new checkpoint. If that fails, the task gets them when it begins. So it does if a window has lost its state in a change, as the
- * new checkpoint would hide that. */
-static void recover_before_filling(struct start *s, const struct kap_task_options *opt, uint64_t fingerprint)
-{
-    struct kap_tasks *t = s->tasks;
-    KAP_AUTO_BUF struct kap_buf state = { 0 };
-    KAP_AUTO_FREE char *temporary = NULL;
-    struct kap_error ignored;
-    int64_t position_ns;
-    if (t->opt.checkpoints && !(opt->snapshot_changed && kap_fill_has_lost_past(s->fill)) &&
-        kap_engine_recover(t->opt.engine, opt, &state, &position_ns, &ignored) == KAP_OK &&
-        kap_checkpoint_write(t->opt.checkpoints, opt->id, fingerprint, kap_buf_str(&state), position_ns, &temporary,
-                             &ignored) == KAP_OK &&
-        kap_checkpoint_commit(t->opt.checkpoints, opt->id, temporary, &ignored) == KAP_OK)
-        kap_fill_recovered(s->fill, position_ns);
 }
 
 static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
@@ -134,11 +119,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     bool changed = false;
     if (!s->from.has_state)
         kap_tasks_recall(t, def->id, fingerprint, &state, &changed);
-    if (s->from.held.recovery)
-        s->from.held.position_ns = kap_tasks_position(t, def, &s->from);
-    s->from.held.is_outdated = s->from.has_moved && def->type == KAP_TASK_STREAM &&
-                               !kap_tasks_is_saved_recently(t, def->id) &&
-                               !kap_recovery_continues(s->from.held.recovery, s->from.held.position_ns);
+    kap_tasks_place_replay(t, def, &s->from);
     if (s->from.held.is_outdated)
         kap_log(KAP_LOG_WARN, "task_store",
                 "task continues without a checkpoint, or with an old one: it may have lost its state",
@@ -162,11 +143,12 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
                                           .opened = on_opened,
                                           .opened_ctx = s };
     if (s->fill) {
-        recover_before_filling(s, &opt, fingerprint);
+        kap_fill_recover(s->fill, &opt);
         return KAP_OK;
     }
     KAP_TRY(kap_engine_start(t->opt.engine, &opt, &s->err));
     kap_tasks_set_running(t, def->id, def->run_ns, fingerprint);
+    kap_tasks_note_graph(t, def->id, graph);
     if (!kap_tasks_is_placed(t, def->id) && t->opt.gives && t->opt.gives(t->opt.placed_ctx, def->id))
         kap_tasks_set_presence(t, def->id, false, true);
     s->generation = kap_tasks_running(t, def->id).generation;
@@ -193,6 +175,9 @@ static enum kap_status run(struct start *s)
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->def->id });
     struct kap_graph *graph;
     KAP_TRY(kap_definition_graph(s->tasks, s->def, false, &graph, NULL, NULL, &s->err));
+    if (s->from.held.hold)
+        kap_task_select_held(s->from.held.hold, graph);
+    (void)kap_engine_await_task(s->tasks->opt.engine, s->def->id, INT64_MAX); /* see kap_fill_recover() */
     const bool waits = kap_fill_begin(s->tasks->fills, s->def, graph, &s->from, &s->fill);
     const enum kap_status st = waits && !s->from.held.recovery ? KAP_OK : start_in_engine(s, graph);
     kap_graph_unref(graph);
@@ -342,10 +327,8 @@ static void set_aside(struct start *s)
 {
     struct kap_tasks *t = s->tasks;
     const struct kap_definition *def = s->def;
-    if (def->type == KAP_TASK_STREAM && !s->from.held.hold) {
-        s->hold = kap_engine_hold(t->opt.engine, def->dbrps, def->ndbrps, HELD_BYTES);
-        (void)kap_hold_mark(s->hold);
-    }
+    if (def->type == KAP_TASK_STREAM && !s->from.held.hold)
+        s->hold = kap_engine_hold(t->opt.engine, def->dbrps, def->ndbrps);
     s->generation = kap_tasks_running(t, def->id).generation;
     kap_tasks_set_error(t, def->id, STILL_STARTING);
     kap_log(KAP_LOG_WARN, "task_store", "task takes long to start and is set aside", kap_kv_n("task", def->id));
@@ -422,12 +405,13 @@ static bool await_aside(struct kap_starts *all, struct kap_str id)
 
 enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
 {
-    if (!kap_fills_has(t->fills, id) && !kap_tasks_is_aside(t, id))
+    if (!t->opt.engine ||
+        (!kap_fills_has(t->fills, id) && !kap_tasks_is_aside(t, id) && kap_engine_await_task(t->opt.engine, id, 0)))
         return KAP_OK;
     const struct kap_task_request *request = KAP_STEAL(t->request); /* what others do now is not part of it */
     kap_unlock(&t->change);
     kap_fills_await(t->fills, id);
-    const bool in_time = await_aside(t->starts, id);
+    const bool in_time = await_aside(t->starts, id) && kap_engine_await_task(t->opt.engine, id, PATIENCE_NS);
     kap_lock(&t->change);
     t->request = request;
     /* Another request may have started it again meanwhile. */

@@ -100,16 +100,20 @@ void kap_tasks_start(struct kap_tasks *t)
 void kap_tasks_stop(struct kap_tasks *t)
 {
     kap_lock(&t->change);
+    bool have_all_run = t->started;
     t->started = false;
     if (t->opt.engine)
         kap_engine_drain(t->opt.engine); /* tasks that write into other tasks, too */
     size_t n;
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
+        have_all_run &= !kap_tasks_running(t, v[i]->id).seeking;
         if (kap_tasks_running(t, v[i]->id).run_ns != 0)
             kap_tasks_pause(t, v[i]->id);
         kap_definition_unref(v[i]);
     }
     kap_free(v);
+    if (have_all_run)
+        kap_tasks_remove_positions(t);
     kap_unlock(&t->change);
 }

@@ -88,6 +88,7 @@ struct kap_tasks_options {
     /* Directory of the states of running tasks. They are saved by kap_tasks_stop(), before a reload, and every
      * interval (0: only then), and used at the next start. Borrowed. NULL: states are not kept. */
     const char *checkpoints;
+    const char *data_dir; /* for the positions of tasks (tasks/positions.c). Borrowed. NULL: they are not kept */
     int64_t checkpoint_interval_ns;
     struct kap_task_filling fill;
 };
@@ -153,6 +154,7 @@ struct kap_task_begin {
     void (*release)(void *ctx);
     void *release_ctx;
 };
+void kap_task_select_held(struct kap_hold *h, struct kap_graph *graph); /* the measurements that the task reads */
 /* Whether tasks without a state get it from the past. One member does so, and the others take the state from there. */
 bool kap_tasks_fill(const struct kap_tasks *t);
 /* Starts a task that seeks. False: it has been stopped or started anew meanwhile, or the state is of an earlier run. */

@@ -1,6 +1,6 @@
 /* Keeping the state of running tasks over restarts and reloads.
  *
- * A task is saved if its state has changed, also at a reload. With task-redundancy each stream task is saved, so the
+ * A task is saved if its state has changed, also at a reload; large states less often (postponing.c). With task-redundancy each stream task is saved, so the
  * age of a copy shows whether it is outdated. A task that has taken or recovered a state is saved at once. While a
  * script changes, the task's input is held (kap_engine_hold_after). Deleting a task discards its state; that of a
  * disabled one is kept for a minute (parked.c). */
@@ -59,16 +59,6 @@ void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, st
         log_failure("task starts without state: its checkpoint cannot be used", id, &err);
 }
 
-/* A task without a checkpoint has had no state since it was enabled, or was not saved yet. */
-int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def,
-                           const struct kap_task_begin *from)
-{
-    int64_t position_ns;
-    if (keeps(t) && kap_checkpoint_position(t->opt.checkpoints, def->id, &position_ns))
-        return position_ns;
-    return from->since_ns ? from->since_ns : def->run_ns;
-}
-
 int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id)
 {
     int64_t position_ns;
@@ -78,13 +68,6 @@ int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id)
     const bool is_current = def && position_ns > (def->reloading ? def->last_enabled_ns : def->run_ns);
     kap_definition_unref(def);
     return is_current ? position_ns : 0;
-}
-
-bool kap_tasks_is_saved_recently(struct kap_tasks *t, struct kap_str id)
-{
-    const int64_t span_ns = kap_input_log_unsaved_span(t->opt.checkpoint_interval_ns);
-    return kap_tasks_saved_position(t, id) &&
-           (!span_ns || kap_clock_wall(t->opt.clock) - kap_checkpoint_time(t->opt.checkpoints, id) <= span_ns);
 }
 
 static bool is_stream_task(struct kap_tasks *t, struct kap_str id)
@@ -110,22 +93,15 @@ void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)
 
 /* --- what runs, and what of it is on disk --- */
 
-static void set_saved(struct kap_tasks *t, struct kap_str id, uint64_t moves)
-{
-    kap_lock(&t->lock);
-    struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    if (e)
-        e->running.saved_moves = moves;
-    kap_unlock(&t->lock);
-}
-
-void kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_str state, int64_t position_ns)
+bool kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_str state, int64_t position_ns)
 {
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
-    if (kap_checkpoint_write(t->opt.checkpoints, id, graph, state, position_ns, &temporary, &err) != KAP_OK ||
-        kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err) != KAP_OK)
-        log_failure("task's state is not kept", id, &err);
+    if (kap_checkpoint_write(t->opt.checkpoints, id, graph, state, position_ns, &temporary, &err) == KAP_OK &&
+        kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err) == KAP_OK)
+        return true;
+    log_failure("task's state is not kept", id, &err);
+    return false;
 }
 
 /* A task that has failed keeps its latest checkpoint: the next start uses it. */
@@ -194,6 +170,7 @@ struct saving { /* a checkpoint that is written, and not committed */
     struct kap_str id;
     struct kap_running running;
     uint64_t moves;
+    struct kap_log_mark mark;
     enum kap_status status; /* KAP_ENOTFOUND: the task has no state */
     char *temporary;
     bool is_copied; /* to other members, from `state` */
@@ -207,8 +184,11 @@ static bool begin_saving(struct kap_tasks *t, struct kap_str id, bool also_uncha
     struct kap_error err;
     *ret = (struct saving){ .id = id, .running = kap_tasks_running(t, id) };
     ret->moves = ret->running.graph == 0 ? 0 : kap_engine_task_moves(t->opt.engine, id);
+    if (ret->moves == 0 && ret->running.graph && kap_engine_executing(t->opt.engine, id)) /* It is behind. */
+        kap_tasks_save_soon(t, id);
     if (ret->moves == 0 || (ret->moves == ret->running.saved_moves && !also_unchanged && !is_always_saved(t, id)))
         return false;
+    ret->mark = kap_tasks_mark_log(t);
     ret->is_copied = t->opt.saved && t->opt.keeps_copies(t->opt.placed_ctx);
     ret->input_ns = ret->is_copied && is_stream_task(t, id) ? t->opt.position(t->opt.placed_ctx) : 0;
     ret->status = write_state(t, id, ret->running.graph, &ret->temporary, ret->is_copied ? &ret->state : NULL,
@@ -220,6 +200,19 @@ static bool begin_saving(struct kap_tasks *t, struct kap_str id, bool also_uncha
     kap_buf_done(&ret->state);
     kap_free(ret->temporary);
     return false;
+}
+
+static void set_saved(struct kap_tasks *t, const struct saving *s)
+{
+    const uint64_t bytes = kap_checkpoint_bytes(t->opt.checkpoints, s->id);
+    kap_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, s->id);
+    if (e) {
+        e->running.saved_moves = s->moves;
+        e->running.saved_bytes = bytes;
+        e->running.saved_at = s->mark;
+    }
+    kap_unlock(&t->lock);
 }
 
 /* A task that was stopped meanwhile, or started anew, must not find the checkpoint. */
@@ -236,7 +229,7 @@ static void commit(struct kap_tasks *t, const struct saving *s)
     else if (s->status == KAP_OK)
         kap_checkpoint_abandon(s->temporary);
     if (same && st == KAP_OK)
-        set_saved(t, s->id, s->moves);
+        set_saved(t, s);
     kap_unlock(&t->change);
     if (st != KAP_OK)
         log_failure("task's state is not kept", s->id, &err);
@@ -291,7 +284,8 @@ void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
         KAP_AUTO_FREE char *temporary = NULL;
         struct kap_error err;
         int64_t position_ns = 0;
-        if (kap_engine_worker_of(t->opt.engine, ids[i]) != (int)worker)
+        if (kap_engine_worker_of(t->opt.engine, ids[i]) != (int)worker ||
+            !kap_engine_await_task(t->opt.engine, ids[i], 0))
             continue;
         enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, &temporary, NULL, &position_ns,
                                          &err);
@@ -353,20 +347,43 @@ static void add_saving(struct kap_tasks *t, struct savings *all, struct kap_str 
         commit_all(t, all);
 }
 
+static struct kap_round_task *list_enabled(struct kap_tasks *t, size_t *ret_n)
+{
+    size_t n;
+    KAP_AUTO_FREE struct kap_definition **defs = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    struct kap_round_task *v = KAP_ARRAY(struct kap_round_task, n + 1);
+    *ret_n = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (!defs[i]->enabled) {
+            kap_definition_unref(defs[i]);
+            continue;
+        }
+        struct kap_round_task *task = &v[(*ret_n)++];
+        *task = (struct kap_round_task){ defs[i], kap_tasks_running(t, defs[i]->id) };
+        task->position_ns = kap_engine_task_position(t->opt.engine, defs[i]->id);
+        task->moves = kap_engine_task_moves(t->opt.engine, defs[i]->id);
+    }
+    return v;
+}
+
 static void save_all(struct kap_tasks *t, bool also_unchanged)
 {
     size_t n;
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    KAP_AUTO_FREE struct kap_round_task *v = list_enabled(t, &n);
     KAP_AUTO_FREE struct savings *all = KAP_NEW(struct savings);
+    kap_tasks_check_log_reach(t, v, n);
+    if (!also_unchanged)
+        kap_tasks_postpone_large(t, v, n);
     for (size_t i = 0; i < n && !t->ending; i++)
-        if (v[i]->enabled)
-            add_saving(t, all, v[i]->id, also_unchanged);
+        if (!v[i].is_postponed)
+            add_saving(t, all, v[i].def->id, also_unchanged);
     commit_all(t, all);
     if (t->has_unsynced_names)
         t->has_unsynced_names = kap_folder_sync(t->opt.checkpoints, NULL) != KAP_OK;
+    if (!t->has_unsynced_names && !t->ending)
+        kap_tasks_store_positions(t, v, n);
     for (size_t i = 0; i < n; i++)
-        kap_definition_unref(v[i]);
-    kap_free(v);
+        kap_definition_unref(v[i].def);
 }
 
 /* Saves the tasks that were given to kap_tasks_save_soon(). */
@@ -420,6 +437,7 @@ enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err)
         return KAP_OK;
     KAP_TRY(kap_checkpoint_open(t->opt.checkpoints, err));
     kap_checkpoint_sweep(t->opt.checkpoints, is_enabled, t);
+    kap_tasks_load_positions(t);
     if (t->opt.checkpoint_interval_ns <= 0)
         return KAP_OK;
     t->save_at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;

@@ -2,6 +2,8 @@
 
     KAP_SOAK=1 tests/e2e/parts.py run BUILD BUILD problems.Kinds.test_MemberDown
 """
+import os
+
 from problem_scene import case
 
 # Members
@@ -22,6 +24,34 @@ def kill_a_member(scene):
 
 
 # Recovery and transfer of state
+
+
+HOURLY_MEAN = "stream|from().measurement('m').groupBy(*)|window().period(1h).every(1m)|mean('v')|httpOut('o')"
+
+
+def overflow_the_input_log(scene, interval):
+    config = scene.first.config
+    config.write_text(f'{config.read_text()}\n[input]\nsize = "1m"\n[task]\nsnapshot-interval = "{interval}"\n')
+    scene.start()
+    scene.define('t', HOURLY_MEAN)
+    for _ in range(200):
+        scene.first.write(f'm v=1,s="{os.urandom(10000).hex()}"')
+    scene.first.get('/input/schema')  # waits for the log
+
+
+@case('InputLogShort')
+def keep_less_input_than_a_window_needs(scene):
+    overflow_the_input_log(scene, '1s')
+    yield
+    scene.first.request('DELETE', '/kapacitor/v1/tasks/t')
+
+
+@case('TasksLackPoints')
+def crash_when_the_log_has_deleted_unsaved_points(scene):
+    overflow_the_input_log(scene, '1h')
+    scene.first.kill()
+    scene.first.start()
+    yield
 
 
 # Tasks

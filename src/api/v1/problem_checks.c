@@ -11,6 +11,7 @@
 #include "storage/damage.h"
 #include "storage/disk.h"
 #include "tasks/task.h"
+#include "stream/engine/recovery.h"
 
 #define BEHIND_NS (60 * KAP_S) /* an InfluxDB may be away that long */
 #define EXPIRES_SOON_S (14 * 24 * 3600)
@@ -33,7 +34,7 @@ static void count_seeking(void *ctx, const struct kap_task_input *in)
 
 bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why)
 {
-    size_t seeking = 0;
+    size_t seeking = kap_engine_is_restoring(api->engine);
     if (kap_api_is_waiting(api, false, why))
         return true;
     kap_tasks_each_enabled(api->tasks, count_seeking, &seeking);

@@ -527,7 +527,6 @@ struct kap_handover *kap_handover_new(const struct kap_handover_options *options
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&h->woken, &attr);
     pthread_condattr_destroy(&attr);
-    kap_holdings_init(&h->held, options->engine);
     handover_give_serve(h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__KEEP, handover_keep_copy, h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__LEAVING, peer_leaves, h);
@@ -581,7 +580,6 @@ void kap_handover_free(struct kap_handover *h)
     if (!h)
         return;
     kap_handover_stop(h);
-    kap_holdings_done(&h->held);
     kap_mutex_destroy(&h->lock);
     pthread_cond_destroy(&h->woken);
     kap_free(h);

@@ -8,8 +8,7 @@
  * lacks (stream/engine/recovery.h), and all held points. A task that is no
  * longer placed here continues until its new members have it.
  *
- * Threads: one of its own does everything that waits; functions as they say. Ownership: owned by the daemon.
- * Limits: bytes held back. */
+ * Threads: one of its own does everything that waits; functions as they say. Ownership: owned by the daemon. */
 #ifndef KAP_CLUSTER_TRANSFER_HANDOVER_H
 #define KAP_CLUSTER_TRANSFER_HANDOVER_H
 

@@ -5,7 +5,7 @@
 
 #include "base/timeouts.h"
 #include "cluster/transfer/handover.h"
-#include "stream/engine/holdings.h"
+#include "stream/engine/held_input.h"
 #include "stream/engine/ordered.h"
 #include "inputs/log/feed.h"
 #include "tasks/task.h"
@@ -46,11 +46,10 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     bool is_new_run;               /* it was enabled a moment ago, and has run nowhere */
     bool is_restart;               /* it seeks since this process has started */
     int64_t outputs_known_ns;      /* see struct kap_held */
-    struct kap_holding *held;      /* NULL: the task cannot start anyway */
+    struct kap_hold *held;         /* NULL: the task cannot start anyway */
     struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no input log */
     struct kap_recovery *moved;    /* see recover_moved(); NULL: there is none */
-    bool has_recovery;             /* the input log was read for one of these two */
-    uint32_t since;                /* the mark at which it began to seek */
+    bool has_recovery;             /* one of these two was planned */
     kap_uuid donor;                /* "": none yet */
     bool has_next_donor;           /* a member that is in step is starting it */
     bool is_needless;              /* it is not placed here, and another member has a state that is as good */
@@ -92,7 +91,6 @@ enum { HANDOVER_CHANGES = 64 };
 struct kap_handover {
     struct kap_handover_options opts;
     struct kap_tasks *tasks;
-    struct kap_holdings held;
     struct seeker *seekers; /* the thread's, as are the next two */
     bool was_alone;         /* since it refuses clients */
     bool outlived;          /* others continued when this member was stopped before this start */

@@ -72,7 +72,7 @@ void handover_recall(struct kap_handover *h)
         memcpy(&stopped_ns, note.p, sizeof stopped_ns);
     h->penalty_ns = o->log && !stopped_ns ? gap_penalty(h) : 0;
     atomic_store(&h->state_ns, h->seekers ? KAP_MAX(stopped_ns, kap_handover_logged_position(h)) : 0);
-    struct kap_recovery *recovery = h->seekers ? kap_input_log_read_last(o->log, o->engine, o->checkpoint_interval_ns)
+    struct kap_recovery *recovery = h->seekers ? kap_input_log_plan_restart(o->log, o->checkpoint_interval_ns, false)
                                                : NULL;
     for (struct seeker *s = h->seekers; s; s = s->next) {
         s->is_restart = s->has_recovery = true;

@@ -92,7 +92,7 @@ void handover_seeker_free(struct seeker *s)
 {
     if (s->refs-- > 0)
         return;
-    kap_holding_release(s->held);
+    kap_hold_free(s->held);
     kap_recovery_unref(s->recovery);
     kap_recovery_unref(s->moved);
     kap_point_set_unref(s->read);
@@ -135,15 +135,12 @@ static int64_t wanted_run(struct kap_handover *h, const struct seeker *s)
     return here.presence == KAP_TASK_SEEKING && here.sought_ns == s->sought_ns ? here.run_ns : 0;
 }
 
-/* A task that was changed keeps its mark, unless it reads other databases now. */
+/* A task that was changed keeps its position. */
 static void hold_input(struct kap_handover *h, struct seeker *s)
 {
-    const bool streams = s->copy.graph->type == KAP_TASK_STREAM;
-    struct kap_holding *former = s->held;
-    s->held = kap_holding_use(&h->held, s->copy.dbrps, streams ? s->copy.ndbrps : 0);
-    if (s->held != former)
-        s->since = kap_holding_mark(s->held);
-    kap_holding_release(former);
+    if (!s->held)
+        s->held = kap_engine_hold(h->opts.engine, s->copy.dbrps, s->copy.ndbrps);
+    kap_task_select_held(s->held, s->copy.graph);
 }
 
 static void drop_state(struct seeker *s)
@@ -189,10 +186,9 @@ static void begin(struct kap_handover *h, struct seeker *s, const struct kap_tas
 }
 
 /* The requests of an earlier run of the task have other keys. */
-static struct kap_held held_after(const struct seeker *s, uint32_t mark)
+static struct kap_held describe_held(const struct seeker *s)
 {
-    return (struct kap_held){ .hold = s->held ? kap_holding_points(s->held) : NULL,
-                              .since = mark,
+    return (struct kap_held){ .hold = s->held,
                               .outputs_known_ns = s->outputs_known_ns ? KAP_MAX(s->outputs_known_ns, s->run_ns) : 0,
                               .recovery = s->recovery };
 }
@@ -203,20 +199,6 @@ static bool shares_recovery(const struct seeker *s, int64_t held_ns)
     return !s->started && !s->has_recovery && !s->is_new_run && s->held_ns == held_ns;
 }
 
-/* A task that has lagged behind its input has an older checkpoint than others. Returns the earliest position from which the input log
- * leads to the present. The limit bounds the time that the reading takes. */
-static int64_t earliest_checkpoint(struct kap_handover *h, int64_t held_ns)
-{
-    const int64_t limit_ns = KAP_MAX(kap_input_log_stats(h->opts.log).complete_after_ns, held_ns - KAP_RESPONSE_NS);
-    int64_t earliest_ns = held_ns;
-    for (const struct seeker *s = h->seekers; s; s = s->next) {
-        const int64_t saved_ns = shares_recovery(s, held_ns) ? kap_tasks_saved_position(h->tasks, kap_str(s->id)) : 0;
-        if (saved_ns >= limit_ns)
-            earliest_ns = KAP_MIN(earliest_ns, saved_ns);
-    }
-    return earliest_ns;
-}
-
 /* The task ran on a member that is gone. It continues from the copy of its checkpoint with the points that have arrived here
  * since. */
 static void recover_moved(struct kap_handover *h, struct seeker *s)
@@ -224,10 +206,7 @@ static void recover_moved(struct kap_handover *h, struct seeker *s)
     const struct kap_handover_options *o = &h->opts;
     if (s->has_recovery || !s->held || s->is_new_run)
         return;
-    struct kap_recovery *recovery = NULL;
-    if (o->log)
-        recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns,
-                                             earliest_checkpoint(h, s->held_ns), s->held_ns);
+    struct kap_recovery *recovery = kap_input_log_plan_takeover(o->log, o->checkpoint_interval_ns, s->held_ns);
     for (struct seeker *other = h->seekers; other; other = other->next) {
         if (!shares_recovery(other, s->held_ns))
             continue;
@@ -241,7 +220,7 @@ static void begin_alone(struct kap_handover *h, struct seeker *s)
 {
     drop_state(s);
     recover_moved(h, s);
-    struct kap_task_begin from = { .held = held_after(s, s->since),
+    struct kap_task_begin from = { .held = describe_held(s),
                                    .held_ns = s->held_ns,
                                    .is_restart = s->is_restart,
                                    .has_moved = !s->is_restart && !s->is_new_run };
@@ -322,15 +301,13 @@ static enum kap_status take_state(struct kap_handover *h, struct seeker *s, stru
         h->opts.feed.merged_position(h->opts.feed.ctx) != s->taking.merged_ns)
         return kap_fail(err, KAP_ETIMEOUT, "this member is behind the other one");
     s->state.n -= head.read_bytes;
-    *ret = (struct kap_task_begin){
-        .state = kap_buf_str(&s->state),
-        .has_state = true,
-        .replica_ns = head.at.clock_ns,
-        .queried_ns = head.queried_ns,
-        .held = { .hold = kap_holding_points(s->held), .since = s->since, .after_ns = KAP_MAX(head.at.position_ns, 1) }
-    };
+    *ret = (struct kap_task_begin){ .state = kap_buf_str(&s->state),
+                                    .has_state = true,
+                                    .replica_ns = head.at.clock_ns,
+                                    .queried_ns = head.queried_ns,
+                                    .held = { .hold = s->held, .after_ns = KAP_MAX(head.at.position_ns, 1) } };
     if (!kap_hold_complete(&ret->held))
-        return kap_fail(err, KAP_ELIMIT, "too many points came in meanwhile");
+        return kap_fail(err, KAP_ELIMIT, "more points have arrived meanwhile than the input log could keep");
     if (head.read_bytes)
         ret->held.read = s->read = kap_point_set_read(kap_strn(s->state.p + s->state.n, head.read_bytes));
     return KAP_OK;
@@ -472,6 +449,9 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
             tasks[i]->yields |= presences[i].starts || presences[i].presence >= KAP_TASK_PRESENT;
             tasks[i]->awaits_fill = tasks[i]->awaits_fill || fills_first(h, tasks[i], peers[p].id, &presences[i]);
             note_known_outputs(tasks[i], presences[i].in_step ? presences[i].running_since_ns : 0);
+            if (presences[i]
+                    .fills) /* That member limits the reading of the past, but a replay before it may take any time. */
+                tasks[i]->since_ns = handover_now(h);
             tasks[i]->has_next_donor |= presences[i].starts && presences[i].in_step;
             if (presences[i].presence < KAP_TASK_PRESENT || !presences[i].in_step)
                 continue;
@@ -514,8 +494,6 @@ struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n)
         n++;
         nfresh += !s->has_copy;
     }
-    if (nfresh > 0)
-        kap_holdings_mark(&h->held);
     struct seeker **v = KAP_ARRAY(struct seeker *, n + 1);
     *ret_n = 0;
     for (struct seeker *s = h->seekers; s; s = s->next) {

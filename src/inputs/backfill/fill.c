@@ -172,7 +172,7 @@ static struct kap_recovered_series *series_for(const struct filling *f, const st
 {
     if (t > f->tasks && t[-1].asked->recovered == asked->recovered)
         return t[-1].series;
-    return asked->recovered ? kap_recovered_series_new(asked->recovered) : NULL;
+    return asked->recovered ? kap_recovered_series_new(asked->recovered, asked->measurements) : NULL;
 }
 
 static enum kap_status begin_task(const struct filling *f, struct kap_past_task *asked, struct task *ret)

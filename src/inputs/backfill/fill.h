@@ -19,6 +19,7 @@ struct kap_past_task {
     bool state_changed;                   /* of an earlier form of the task */
     int64_t state_ns;                     /* when it was saved */
     const struct kap_recovery *recovered; /* the points of the input log that it has; NULL: not known */
+    const struct kap_hold *measurements;  /* with `recovered`: a hold of what the task reads */
     int64_t from_ns;                      /* points from then on are needed; later: from when on they were read */
     /* After a change of the script: the nodes that have kept their state (stream/runtime/kept_nodes.h), and from when on the
      * others need points. NULL: they need none. */

@@ -35,6 +35,7 @@ enum kap_log_kind {
     /* A position, a signed number: see kap_input_log_has_responses_from(). It holds within its segment. */
     KAP_ENTRY_RESPONSES_FROM = 8,
     KAP_ENTRY_COMPLETE_AFTER = 9, /* likewise: see kap_input_log_stats.complete_after_ns */
+    KAP_ENTRY_LEFT_OUT = 16,      /* points were left out directly before or after it; no body */
 };
 
 struct kap_entry {

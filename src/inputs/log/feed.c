@@ -1,22 +1,24 @@
 #include "inputs/log/feed.h"
 
 #include "base/activity.h"
-#include "base/log.h"
 #include "base/mem.h"
 
 #define MARGIN_NS (30 * KAP_S)     /* for writing the checkpoints of all tasks */
-#define SEGMENTS_BYTES (96u << 20) /* more would not fit into a recovery */
+#define SEGMENTS_BYTES (96u << 20) /* see kap_input_log_read_span() */
 
-/* --- writing --- */
+/* --- the engine's view of the log --- */
 
-static bool wants(void *log)
+static bool wants(void *log, bool is_held)
 {
-    return kap_input_log_wants(log);
+    return is_held || kap_input_log_wants(log);
 }
 
-static void add(void *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
+static bool add(void *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_held)
 {
+    if (is_held)
+        return kap_input_log_add_held(log, time_ns, points);
     kap_input_log_add(log, time_ns, points, is_read);
+    return false;
 }
 
 static void leave_out(void *log, size_t points)
@@ -24,74 +26,65 @@ static void leave_out(void *log, size_t points)
     kap_input_log_leave_out(log, points);
 }
 
-void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine)
+static int64_t get_lost_position(void *log)
 {
-    kap_engine_set_log(engine, &(struct kap_engine_log){ log, wants, add, leave_out },
-                       kap_input_log_stats(log).last_ns);
+    return kap_input_log_stats(log).lost_ns;
 }
 
-/* --- reading --- */
-
-struct reading {
-    int64_t span_ns;            /* before the newest entry; 0: all */
-    bool is_single;             /* a single server has no input after its tasks have stopped */
-    int64_t saved_ns, until_ns; /* see kap_input_log_read_before(); 0: it is another reading */
+struct cursor {
+    struct kap_input_log *log;
+    struct kap_log_cursor *files;
+    int64_t flushed_ns; /* the files have the entries up to this position */
 };
 
-static const struct kap_source *source_of(void *recovery, const struct kap_logged_family *f)
+static void *open_cursor(void *log, const struct kap_past_selection *s)
 {
-    return kap_recovery_source(recovery, f->db, f->rp);
-}
-
-static bool take_points(void *recovery, int64_t arrived_ns, struct kap_line_batch *points)
-{
-    kap_recovery_add(recovery, arrived_ns, points);
-    return true;
-}
-
-static struct kap_recovery *recover(struct kap_input_log *log, struct kap_engine *engine, struct reading how)
-{
-    if (!log)
-        return NULL;
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
-    kap_input_log_flush(log);
-    struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
-    struct kap_recovery *r = kap_recovery_new(engine);
-    struct kap_log_query q = { .cache = kap_recovery_cache(r),
-                               .source_of = source_of,
-                               .ctx = r,
-                               .from_ns = INT64_MIN,
-                               .to_ns = INT64_MAX,
-                               .after_ns = how.span_ns ? kap_input_log_stats(log).last_ns - how.span_ns : 0,
-                               .most_bytes = SEGMENTS_BYTES,
-                               .until_ns = how.until_ns,
-                               .only_read = how.is_single };
-    if (how.saved_ns)
-        q.after_ns = KAP_MIN(q.after_ns, how.saved_ns);
-    if (how.is_single && kap_log_reader_stop(reader) > q.after_ns)
-        q.after_ns = kap_log_reader_stop(reader);
-    kap_log_reader_points(reader, &q, take_points);
-    kap_log_reader_close(reader);
-    if (how.until_ns)
-        kap_recovery_set_moved(r);
-    const size_t points = kap_recovery_finish(r, q.after_ns);
-    if (points == 0) {
-        kap_recovery_unref(r);
-        return NULL;
-    }
-    kap_log(KAP_LOG_INFO, "input_log", "read the input log", kap_kv_i("points", (int64_t)points));
-    return r;
+    const struct kap_log_query q = { s->cache, s->source_of, s->ctx, INT64_MIN, INT64_MAX, s->after_ns };
+    struct cursor *c = KAP_NEW(struct cursor);
+    *c = (struct cursor){ log, kap_log_cursor_open(kap_input_log_folder(log), &q) };
+    return c;
 }
+
+static bool read_cursor(void *cursor, int64_t until_ns, struct kap_past_entry *ret)
+{
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
+    struct cursor *c = cursor;
+    struct kap_log_place place;
+    if (until_ns > c->flushed_ns)
+        kap_input_log_flush(c->log);
+    c->flushed_ns = until_ns;
+    const bool is_found = kap_log_cursor_read(c->files, until_ns, &ret->points, &place);
+    ret->at = (struct kap_entry_time){ .position_ns = place.arrived_ns };
+    ret->is_read = place.is_read;
+    ret->gap_ns = place.gap_ns;
+    return is_found;
+}
+
+static void close_cursor(void *cursor)
+{
+    KAP_AUTO_FREE struct cursor *c = cursor;
+    kap_log_cursor_close(c->files);
+}
+
+void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine)
+{
+    const struct kap_engine_log view = { log,         wants,       add,         leave_out, get_lost_position,
+                                         open_cursor, read_cursor, close_cursor };
+    kap_engine_set_log(engine, &view, kap_input_log_stats(log).last_ns);
+}
+
+/* --- reading for the cluster --- */
 
 struct span {
-    struct kap_recovery *names; /* has the sources */
+    struct kap_engine *engine;
     bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *points);
     void *ctx;
 };
 
 static const struct kap_source *source_in_span(void *span, const struct kap_logged_family *f)
 {
-    return source_of(((const struct span *)span)->names, f);
+    return kap_engine_find_source(((const struct span *)span)->engine, f->db, f->rp);
 }
 
 static bool pass_points(void *span, int64_t arrived_ns, struct kap_line_batch *points)
@@ -105,9 +98,10 @@ void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engin
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
     kap_input_log_flush(log);
-    struct span s = { kap_recovery_new(engine), fn, ctx };
+    struct span s = { engine, fn, ctx };
+    struct kap_series_pin *pin = kap_series_pin(kap_engine_series_cache(engine));
     struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
-    const struct kap_log_query q = { .cache = kap_recovery_cache(s.names),
+    const struct kap_log_query q = { .cache = kap_engine_series_cache(engine),
                                      .source_of = source_in_span,
                                      .ctx = &s,
                                      .from_ns = INT64_MIN,
@@ -117,42 +111,56 @@ void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engin
                                      .most_bytes = SEGMENTS_BYTES };
     kap_log_reader_points(reader, &q, pass_points);
     kap_log_reader_close(reader);
-    kap_recovery_unref(s.names);
+    kap_series_unpin(q.cache, pin);
 }
 
 struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *log, int64_t span_ns, size_t most)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
     struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
-    const struct kap_log_query q = { .after_ns = kap_input_log_stats(log).last_ns - span_ns,
-                                     .most_bytes = SEGMENTS_BYTES };
+    const struct kap_log_query q = { .after_ns = kap_input_log_stats(log).last_ns - span_ns };
     const struct kap_logged_responses all = kap_log_reader_responses(reader, &q, most);
     kap_log_reader_close(reader);
     return all;
 }
+
+/* --- recoveries --- */
 
 int64_t kap_input_log_unsaved_span(int64_t checkpoint_interval_ns)
 {
     return checkpoint_interval_ns > 0 ? checkpoint_interval_ns + MARGIN_NS : 0;
 }
 
-struct kap_recovery *kap_input_log_read_unsaved(struct kap_input_log *log, struct kap_engine *engine,
-                                                int64_t checkpoint_interval_ns)
+static struct kap_recovery *plan_recovery(struct kap_input_log *log, int64_t checkpoint_interval_ns,
+                                          struct kap_recovery_span span)
 {
-    return recover(log, engine, (struct reading){ kap_input_log_unsaved_span(checkpoint_interval_ns), true });
+    if (!log)
+        return NULL;
+    const struct kap_input_log_stats stats = kap_input_log_stats(log);
+    const int64_t unsaved_ns = kap_input_log_unsaved_span(checkpoint_interval_ns);
+    span.after_ns = KAP_MAX(span.after_ns, stats.skipped_ns);
+    span.until_ns = KAP_MIN(span.until_ns, stats.last_ns);
+    span.recent_ns = unsaved_ns ? span.until_ns - unsaved_ns : 0;
+    span.deleted_ns = stats.deleted_ns;
+    return span.after_ns < span.until_ns ? kap_recovery_new(&span) : NULL;
 }
 
-struct kap_recovery *kap_input_log_read_last(struct kap_input_log *log, struct kap_engine *engine,
-                                             int64_t checkpoint_interval_ns)
+struct kap_recovery *kap_input_log_plan_restart(struct kap_input_log *log, int64_t checkpoint_interval_ns,
+                                                bool is_single)
 {
-    return recover(log, engine, (struct reading){ kap_input_log_unsaved_span(checkpoint_interval_ns), false });
+    struct kap_recovery_span span = { .until_ns = INT64_MAX, .only_read = is_single };
+    if (log && is_single) {
+        KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
+        struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
+        span.after_ns = kap_log_reader_stop(reader);
+        kap_log_reader_close(reader);
+    }
+    return plan_recovery(log, checkpoint_interval_ns, span);
 }
 
-struct kap_recovery *kap_input_log_read_before(struct kap_input_log *log, struct kap_engine *engine,
-                                               int64_t checkpoint_interval_ns, int64_t saved_ns, int64_t until_ns)
+struct kap_recovery *kap_input_log_plan_takeover(struct kap_input_log *log, int64_t checkpoint_interval_ns,
+                                                 int64_t until_ns)
 {
-    return recover(log, engine,
-                   (struct reading){ .span_ns = kap_input_log_unsaved_span(checkpoint_interval_ns),
-                                     .saved_ns = saved_ns,
-                                     .until_ns = until_ns });
+    return plan_recovery(log, checkpoint_interval_ns,
+                         (struct kap_recovery_span){ .until_ns = until_ns, .has_moved = true });
 }

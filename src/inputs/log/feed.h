@@ -17,20 +17,18 @@ void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engin
 /* Before any input arrives: the responses of this time before the newest entry, `most` at most. */
 struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *log, int64_t span_ns, size_t most);
 
-/* The time whose points a checkpoint may lack. 0: any, as there are no periodic checkpoints. */
+/* The time whose points a checkpoint usually lacks at most. 0: any, as there are no periodic checkpoints. */
 int64_t kap_input_log_unsaved_span(int64_t checkpoint_interval_ns);
 
-/* The next three return NULL if there are no such points, or no log. */
+/* The next two return NULL if there is nothing to replay, or no log. */
 
-/* Before any input arrives at a single server: the points that the checkpoints of a process that has crashed may lack. */
-struct kap_recovery *kap_input_log_read_unsaved(struct kap_input_log *log, struct kap_engine *engine,
-                                                int64_t checkpoint_interval_ns);
-/* The same at a member, also after a clean stop: it has logged the entries of its cluster until it left. */
-struct kap_recovery *kap_input_log_read_last(struct kap_input_log *log, struct kap_engine *engine,
-                                             int64_t checkpoint_interval_ns);
-/* For a task of a member that was killed: the points up to that time of arrival, also those that no task has read here. The
- * alerts of the last ones were not sent. They begin after the position `saved_ns` if that is earlier than usual. */
-struct kap_recovery *kap_input_log_read_before(struct kap_input_log *log, struct kap_engine *engine,
-                                               int64_t checkpoint_interval_ns, int64_t saved_ns, int64_t until_ns);
+/* Before any input arrives: the points that the checkpoints of the previous process may lack. A single server has none after a clean
+ * stop, whereas a member has logged the entries of its cluster until it left. */
+struct kap_recovery *kap_input_log_plan_restart(struct kap_input_log *log, int64_t checkpoint_interval_ns,
+                                                bool is_single);
+/* For a task of a member that was killed: the points up to that position, also those that no task has read here. The
+ * alerts of the last ones were not sent. */
+struct kap_recovery *kap_input_log_plan_takeover(struct kap_input_log *log, int64_t checkpoint_interval_ns,
+                                                 int64_t until_ns);
 
 #endif

@@ -16,6 +16,9 @@
 #define RETRY_NS KAP_S        /* after a write that has failed */
 #define WARNING_NS KAP_MINUTE
 #define WAITING_BYTES (32u << 20) /* for the disk */
+/* A log with lower limits may delete points while a task waits for them. */
+#define RELIABLE_BYTES (64u << 20)
+#define RELIABLE_NS (10 * KAP_MINUTE)
 enum {
     ENTRY_POINTS = 2048,
     KEPT_BUFFER_BYTES = 1 << 20,
@@ -45,6 +48,9 @@ struct kap_input_log {
     bool knows_gaps;           /* A cluster reports them. */
     struct kap_input_log_stats stats;
     uint64_t waiting_points;
+    int64_t promised_ns; /* the latest entry for which kap_input_log_add_held() has returned true */
+    bool is_leaving_out; /* since the latest points that were put */
+    bool is_failing;     /* since the latest points that were written */
     /* Monotonic: */
     int64_t spent_until_ns;           /* when the input so far is within the average again */
     _Atomic int64_t refuses_until_ns; /* 0: it never has */
@@ -110,6 +116,9 @@ static void put_points(struct kap_input_log *log, int64_t time_ns, const struct 
         part.points = points->points + i;
         part.n = KAP_MIN(points->n - i, (size_t)ENTRY_POINTS);
         continue_segment(log, time_ns);
+        if (log->is_leaving_out)
+            put_entry(log, KAP_ENTRY_LEFT_OUT, time_ns, KAP_STR(""), KAP_STR(""));
+        log->is_leaving_out = false;
         const struct kap_logged_blocks blocks = kap_logged_write(log->writer, &part);
         if (blocks.names.n)
             put_entry(log, KAP_ENTRY_NAMES, time_ns, blocks.names, KAP_STR(""));
@@ -137,6 +146,9 @@ static void spend(struct kap_input_log *log, size_t points, int64_t now_ns)
 
 static void count_left_out(struct kap_input_log *log, uint64_t points, int64_t now_ns)
 {
+    if (log->writer && !log->is_leaving_out)
+        put_entry(log, KAP_ENTRY_LEFT_OUT, log->stats.last_ns, KAP_STR(""), KAP_STR(""));
+    log->is_leaving_out = true;
     log->stats.left_out += points;
     log->stats.complete_after_ns = INT64_MAX;
     log->left_out_ns = now_ns;
@@ -157,18 +169,39 @@ static void unlock_and_wake(struct kap_input_log *log)
         pthread_cond_signal(&log->added);
 }
 
-void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
+static bool is_reliable(const struct kap_input_log *log)
+{
+    return !log->is_failing && log->files.log.waiting.n < WAITING_BYTES && log->stats.most_bytes >= RELIABLE_BYTES &&
+           (!log->age_ns || log->age_ns >= RELIABLE_NS);
+}
+
+static bool add_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read,
+                       bool is_held)
 {
     const int64_t now_ns = kap_clock_mono(log->clock);
     kap_lock(&log->lock);
     if (log->files.log.waiting.n >= WAITING_BYTES)
         refuse_until(log, now_ns + RETRY_NS, DISK_IS_SLOW);
-    if (now_ns >= atomic_load(&log->refuses_until_ns))
+    const bool promises = is_held && is_reliable(log);
+    if (promises)
+        log->promised_ns = time_ns;
+    if (promises || now_ns >= atomic_load(&log->refuses_until_ns))
         put_points(log, time_ns, points, is_read);
     else
         count_left_out(log, points->n, now_ns);
     spend(log, points->n, now_ns);
     unlock_and_wake(log);
+    return promises;
+}
+
+void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
+{
+    (void)add_points(log, time_ns, points, is_read, false);
+}
+
+bool kap_input_log_add_held(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points)
+{
+    return add_points(log, time_ns, points, true, true);
 }
 
 void kap_input_log_leave_out(struct kap_input_log *log, size_t points)
@@ -177,7 +210,7 @@ void kap_input_log_leave_out(struct kap_input_log *log, size_t points)
     kap_lock(&log->lock);
     count_left_out(log, points, now_ns);
     spend(log, points, now_ns);
-    kap_unlock(&log->lock);
+    unlock_and_wake(log);
 }
 
 void kap_input_log_note_stop(struct kap_input_log *log)
@@ -188,6 +221,14 @@ void kap_input_log_note_stop(struct kap_input_log *log)
         put_entry(log, KAP_ENTRY_STOP, log->stats.last_ns, KAP_STR(""), KAP_STR(""));
     }
     unlock_and_wake(log);
+}
+
+void kap_input_log_skip_replay(struct kap_input_log *log)
+{
+    kap_lock(&log->lock);
+    log->stats.skipped_ns = log->stats.last_ns;
+    kap_unlock(&log->lock);
+    kap_input_log_note_stop(log);
 }
 
 void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns, struct kap_str unanswered)
@@ -258,7 +299,21 @@ static void fail(struct kap_input_log *log, uint64_t points, const struct kap_er
     log->waiting_points = 0;
     log->index = log->files.last_index;
     log->failure = *err;
+    log->is_failing = true;
+    log->stats.lost_ns = log->promised_ns;
     refuse_until(log, now_ns + RETRY_NS, DISK_FAILS);
+}
+
+/* Under both locks, before stats.first_ns becomes `first_ns`. A log that is full at the start has deleted segments before. */
+static void note_deletion(struct kap_input_log *log, int64_t first_ns)
+{
+    struct kap_input_log_stats *s = &log->stats;
+    s->is_full = s->bytes >= s->most_bytes - s->most_bytes / 8 && log->files.log.v[0].number > 1;
+    if (s->first_ns ? first_ns == s->first_ns : !s->is_full)
+        return;
+    s->deleted_ns = first_ns ? first_ns - 1 : s->last_ns;
+    const int64_t lost_ns = KAP_MIN(s->deleted_ns, log->promised_ns);
+    s->lost_ns = KAP_MAX(s->lost_ns, lost_ns);
 }
 
 /* Under the lock of the files. */
@@ -272,6 +327,7 @@ static void apply_limits(struct kap_input_log *log)
     const int64_t first_ns = all->n && !kap_segment_is_empty(all->v) ? all->v[0].oldest_ns : 0;
     if (log->stats.first_ns && first_ns != log->stats.first_ns) /* Segments were deleted. */
         log->stats.complete_after_ns = KAP_MAX(log->stats.complete_after_ns, first_ns ? first_ns : INT64_MAX);
+    note_deletion(log, first_ns);
     log->stats.first_ns = first_ns;
     kap_unlock(&log->lock);
 }
@@ -284,6 +340,7 @@ static void write_waiting(struct kap_input_log *log, bool is_idle)
     kap_lock(&log->lock);
     const uint64_t points = log->waiting_points;
     const bool seals = is_idle && log->writer && is_segment_over(log, kap_clock_wall(log->clock));
+    log->stats.written_bytes += log->files.log.waiting.n;
     kap_seglog_take(&log->files.log);
     log->waiting_points = 0;
     if (seals)
@@ -295,6 +352,7 @@ static void write_waiting(struct kap_input_log *log, bool is_idle)
     if (is_idle || log->files.log.writing.cap > KEPT_BUFFER_BYTES)
         kap_buf_done(&log->files.log.writing);
     kap_lock(&log->lock);
+    log->is_failing &= points == 0;
     if (st == KAP_OK)
         log->stats.points += points;
     else
@@ -309,6 +367,14 @@ static void write_waiting(struct kap_input_log *log, bool is_idle)
 void kap_input_log_flush(struct kap_input_log *log)
 {
     write_waiting(log, false);
+}
+
+void kap_input_log_sync(struct kap_input_log *log)
+{
+    kap_input_log_flush(log);
+    kap_lock(&log->files_lock);
+    kap_seglog_sync(&log->files.log);
+    kap_unlock(&log->files_lock);
 }
 
 static void *write_entries(void *arg)
@@ -405,7 +471,8 @@ enum kap_status kap_input_log_open(const struct kap_input_log_options *opts, str
 {
     struct kap_input_log *log = KAP_NEW(struct kap_input_log);
     log->clock = opts->clock;
-    log->age_ns = opts->age_ns;
+    log->age_ns = log->stats.age_ns = opts->age_ns;
+    log->stats.most_bytes = opts->most_bytes;
     log->stats.complete_after_ns = INT64_MAX;
     kap_mutex_init(&log->files_lock, "log/log:files");
     kap_mutex_init(&log->lock, "log/log");

@@ -35,9 +35,14 @@ const char *kap_input_log_folder(const struct kap_input_log *log);
 bool kap_input_log_wants(struct kap_input_log *log);
 /* `time_ns`: when they arrived; it never decreases. `is_read`: a task reads their database. */
 void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read);
+/* The same for points that a waiting task is going to read from the log, so the rate does not apply. False: that task must not rely
+ * on the log, as the disk fails or is slow, or the log's limits are tiny. */
+bool kap_input_log_add_held(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points);
 void kap_input_log_leave_out(struct kap_input_log *log, size_t points); /* that were not wanted */
 /* Records that the checkpoints of all tasks contain the points so far. */
 void kap_input_log_note_stop(struct kap_input_log *log);
+/* Before any input arrives: no task is to replay the entries so far. */
+void kap_input_log_skip_replay(struct kap_input_log *log);
 /* Records that batch tasks have made their queries up to this time, except for some: see struct kap_batches_options. */
 void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns, struct kap_str unanswered);
 struct kap_str
@@ -52,10 +57,18 @@ void kap_input_log_note_gap(struct kap_input_log *log, int64_t position_ns);
 void kap_input_log_resume(struct kap_input_log *log);
 /* Returns when readers find what was added before the call, as far as the disk takes it. */
 void kap_input_log_flush(struct kap_input_log *log);
+void kap_input_log_sync(struct kap_input_log *log); /* The same, and it survives a power cut. */
 
 struct kap_input_log_stats {
     uint64_t points, left_out; /* since the start */
     uint64_t bytes, segments;
+    uint64_t written_bytes; /* since the start */
+    uint64_t most_bytes;    /* its limits, with the next */
+    int64_t age_ns;
+    bool is_full; /* Its size limits how far it reaches back. */
+    /* Positions; 0: there is none. The entries up to the first were deleted. Those up to the second may be gone although
+     * kap_input_log_add_held() has returned true. The third is that of kap_input_log_skip_replay(). */
+    int64_t deleted_ns, lost_ns, skipped_ns;
     int64_t first_ns, last_ns; /* when its oldest and newest entries were added; 0: it has none */
     int64_t tick_ns;           /* see kap_input_log_note_tick(); 0: it has none */
     /* It has all points of its cluster after this position, and their positions are their times of arrival. INT64_MAX: there is

@@ -78,8 +78,7 @@ static bool is_entry_wanted(const struct kap_log_query *q, const struct kap_logg
                             const struct kap_entry *e)
 {
     struct kap_reader in = { .in = e->body };
-    if (!kap_entry_has_points(e) || e->time_ns <= q->after_ns || (q->until_ns && e->time_ns > q->until_ns) ||
-        (q->only_read && e->kind == KAP_ENTRY_UNREAD))
+    if (!kap_entry_has_points(e) || e->time_ns <= q->after_ns || (q->until_ns && e->time_ns > q->until_ns))
         return false;
     for (size_t n = kap_get_count(&in, "spans"); n > 0; n--) {
         const struct kap_logged_span span = kap_logged_get_span(&in);
@@ -161,6 +160,117 @@ void kap_log_reader_names(const struct kap_log_reader *r, const struct kap_log_q
         kap_logged_names_done(&names);
         kap_segment_close(&file);
     }
+}
+
+/* --- cursors --- */
+
+struct kap_log_cursor {
+    const char *folder;
+    struct kap_log_query query;
+    struct kap_segment_reader file; /* It keeps its number while it is closed. */
+    struct kap_logged_names names;
+    struct kap_log_place place;
+};
+
+static bool ends_by(const char *folder, uint64_t number, int64_t time_ns)
+{
+    struct kap_segment_reader file;
+    struct kap_log_summary summary = { 0 };
+    const bool ends = kap_segment_open(&kap_log_format, folder, number, &file) && file.is_sealed &&
+                      kap_log_summary_read(&file, &summary) && summary.last_ns <= time_ns;
+    kap_log_summary_done(&summary);
+    kap_segment_close(&file);
+    return ends;
+}
+
+struct kap_log_cursor *kap_log_cursor_open(const char *folder, const struct kap_log_query *q)
+{
+    size_t n;
+    KAP_AUTO_FREE uint64_t *numbers = kap_segment_list(&kap_log_format, folder, &n);
+    struct kap_log_cursor *c = KAP_NEW(struct kap_log_cursor);
+    while (n > 0 && !ends_by(folder, numbers[n - 1], q->after_ns))
+        n--;
+    *c = (struct kap_log_cursor){ folder, *q, .file.number = n ? numbers[n - 1] : 0, .names.cache = q->cache };
+    c->query.until_ns = 0;
+    return c;
+}
+
+void kap_log_cursor_close(struct kap_log_cursor *c)
+{
+    kap_logged_names_done(&c->names);
+    kap_segment_close(&c->file);
+    kap_free(c);
+}
+
+static void note_damage(struct kap_log_cursor *c)
+{
+    c->place.gap_ns = KAP_MAX(c->place.arrived_ns, c->query.after_ns);
+}
+
+/* At the end of what was known of a segment. A segment is complete once a later one exists, so the folder is listed first.
+ * False: the log ends here for now. */
+static bool find_more_entries(struct kap_log_cursor *c)
+{
+    size_t n, next = 0;
+    KAP_AUTO_FREE uint64_t *numbers = kap_segment_list(&kap_log_format, c->folder, &n);
+    if (c->file.format && (c->file.has_failed || c->file.end == KAP_SEGMENT_IS_DAMAGED))
+        note_damage(c);
+    else if (c->file.format && kap_segment_follow(&c->file))
+        return true;
+    while (next < n && numbers[next] <= c->file.number)
+        next++;
+    if (next == n)
+        return false;
+    kap_logged_names_done(&c->names);
+    kap_segment_close(&c->file);
+    (void)kap_segment_open(&kap_log_format, c->folder, numbers[next], &c->file);
+    if (!c->file.has_first_line && next + 1 == n) { /* It is being begun, and has no entries yet. */
+        kap_segment_close(&c->file);
+        c->file.number--;
+        return false;
+    }
+    if (!c->file.has_first_line)
+        note_damage(c);
+    return true;
+}
+
+/* True: the entry has wanted points. */
+static bool decode_entry(struct kap_log_cursor *c, const struct kap_entry *e, struct kap_line_batch *points)
+{
+    size_t known = c->names.nfamilies;
+    if (e->kind == KAP_ENTRY_LEFT_OUT)
+        c->place.gap_ns = e->time_ns;
+    if (e->kind == KAP_ENTRY_NAMES && !kap_logged_read_names(&c->names, e->body))
+        note_damage(c);
+    for (; known < c->names.nfamilies; known++)
+        c->names.families[known].source = c->query.source_of(c->query.ctx, &c->names.families[known]);
+    if (!is_entry_wanted(&c->query, &c->names, e))
+        return false;
+    c->place.arrived_ns = e->time_ns;
+    c->place.is_read = e->kind != KAP_ENTRY_UNREAD;
+    if (!kap_logged_read_points(&c->names, e->body, points))
+        note_damage(c);
+    return points->n > 0;
+}
+
+bool kap_log_cursor_read(struct kap_log_cursor *c, int64_t until_ns, struct kap_line_batch *points,
+                         struct kap_log_place *ret)
+{
+    bool is_found = false;
+    for (bool has_more = true; has_more && !is_found;) {
+        const uint64_t at = c->file.at;
+        struct kap_entry e;
+        if (!c->file.format || !kap_entry_next(&c->file, &e)) {
+            has_more = find_more_entries(c);
+        } else if (kap_entry_has_points(&e) && e.time_ns > until_ns) {
+            kap_segment_seek(&c->file, at);
+            has_more = false;
+        } else {
+            is_found = decode_entry(c, &e, points);
+        }
+    }
+    *ret = c->place;
+    return is_found;
 }
 
 /* --- responses --- */

@@ -17,7 +17,6 @@ struct kap_log_query {
     int64_t after_ns;       /* only what has arrived later */
     int64_t until_ns;       /* and not later than this; 0: any */
     uint64_t most_bytes;    /* only the newest segments, until they have so many; 0: all */
-    bool only_read;         /* only the points of databases that a task was reading */
 };
 
 struct kap_log_reader *kap_log_reader_open(const char *folder); /* a missing folder is an empty log */
@@ -33,6 +32,20 @@ void kap_log_reader_points(const struct kap_log_reader *r, const struct kap_log_
 void kap_log_reader_names(const struct kap_log_reader *r, const struct kap_log_query *q,
                           bool (*fn)(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans,
                                      size_t nspans));
+
+/* A cursor reads entry by entry, and follows the log while that grows. It ignores `until_ns` and `most_bytes` of the query. */
+struct kap_log_cursor;
+struct kap_log_place {
+    int64_t arrived_ns;
+    bool is_read;   /* a task was reading the database */
+    int64_t gap_ns; /* the latest time of arrival so far next to which points are missing; 0: there is none */
+};
+struct kap_log_cursor *kap_log_cursor_open(const char *folder, const struct kap_log_query *q); /* borrows the folder */
+/* Replaces the points of the batch, whose series need a pin from before this call. False: the files have no further entry up to
+ * that time of arrival. *ret is set in both cases. */
+bool kap_log_cursor_read(struct kap_log_cursor *c, int64_t until_ns, struct kap_line_batch *points,
+                         struct kap_log_place *ret);
+void kap_log_cursor_close(struct kap_log_cursor *c);
 
 struct kap_logged_responses {
     struct kap_logged_response {

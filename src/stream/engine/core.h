@@ -18,6 +18,8 @@
 #include <semaphore.h>
 
 enum { KAP_WORKERS_MAX = 64 };
+#define KAP_OVERDUE_NS \
+    (10 * KAP_S) /* In a cluster, timers that are overdue for longer fire once, as after a suspension. */
 
 struct kap_worker;
 
@@ -40,6 +42,8 @@ struct kap_ingress { /* points of one measurement of one source */
 struct kap_ingress_db { /* a database and policy; lives as long as the engine */
     struct kap_source source;
     _Atomic uint64_t workers;        /* bit set: that worker runs something that wants it */
+    _Atomic int holds;               /* of its measurements; changes under the order lock, as does the next */
+    _Atomic int64_t logged_ns;       /* the position of its latest entry in this process */
     _Atomic bool has_statistics;     /* see kap_engine_expect_statistics() */
     uint32_t users[KAP_WORKERS_MAX]; /* under ingress_dbs_lock */
     struct kap_map *by_name;         /* kap_ingress by address of the name; under ingress_lock */
@@ -93,11 +97,13 @@ enum kap_task_state { KAP_TASK_RUNNING, KAP_TASK_FAILED, KAP_TASK_STOPPING };
 struct kap_task { /* a running task, or a tap */
     struct kap_str id;
     struct kap_str run;
-    enum kap_task_state state; /* under tasks_lock */
-    bool opening;              /* as well */
-    bool is_added;             /* its worker has it; the worker's own */
-    struct kap_shard *shard;   /* NULL: failed, or a tap */
-    char *error;               /* once it failed */
+    enum kap_task_state state;   /* under tasks_lock */
+    bool opening;                /* as well */
+    bool is_added;               /* its worker passes it live input; the worker's own, as is the next */
+    struct kap_behind *behind;   /* while a pass feeds it: see catch_up.c */
+    bool is_behind, is_reloaded; /* under tasks_lock. A task that is behind is neither stopped nor freed */
+    struct kap_shard *shard;     /* NULL: failed, or a tap */
+    char *error;                 /* once it failed */
     struct kap_worker *worker;
     uint64_t seq; /* order of starts */
     struct kap_ingress_db **ingress_dbs;
@@ -173,7 +179,6 @@ struct kap_worker {
     struct kap_msg *head, **tail;
     bool sleeping, quit;
     _Atomic size_t queued_bytes;
-    _Atomic bool hold_is_full; /* see kap_engine_hold_after() */
     /* the thread's own */
     struct kap_index *index;
     bool quiet; /* no message has come for a while */
@@ -187,7 +192,8 @@ struct kap_worker {
     const struct kap_line_batch *batch; /* that is being worked off */
     struct kap_entry_time at;           /* of the latest entry of a cluster */
     int64_t ticked_ns;                  /* monotonic: when it has asked for a tick; 0: an entry has come since */
-    int64_t logged_ns;                  /* of the latest input that was worked off */
+    _Atomic int64_t logged_ns;          /* of the latest input that was worked off */
+    struct kap_feeder *following;       /* passes that retain its input: see catch_up.c */
     struct kap_lanes *waiting;          /* tasks whose points of it are worked off at its end, by several workers */
     struct kap_by_task by_task;         /* the others */
     struct kap_task *reads;             /* tasks with points that were read from InfluxDB a moment ago */
@@ -204,6 +210,23 @@ struct kap_waiter {
     void (*wake)(void *ctx);
     void *ctx;
     struct kap_waiter *next;
+};
+
+struct kap_holds { /* held_input.c; changes under the order lock */
+    struct kap_hold *list;
+    struct kap_map *measurements; /* of all holds */
+    unsigned brakes;              /* holds that do */
+    struct kap_kept_entry *kept;  /* by position, from `first` on */
+    size_t first, n, cap, bytes;
+    _Atomic int64_t lost_ns;          /* the position of the latest entry that did not fit */
+    _Atomic bool is_full;             /* so input waits */
+    _Atomic bool are_positions_times; /* of the entries that are not kept; else these have no time */
+};
+
+enum kap_catch_up_kind { KAP_CATCH_UP_HELD, KAP_CATCH_UP_RECENT, KAP_CATCH_UP_LONG, KAP_CATCH_UP_KINDS };
+struct kap_catch_up_queue {    /* catch_up.c; under tasks_lock */
+    struct kap_engine *engine; /* NULL: no job runs its passes */
+    struct kap_behind *waiting;
 };
 
 struct kap_engine {
@@ -229,6 +252,7 @@ struct kap_engine {
     struct kap_map *tasks; /* by id; taps are not in it */
     struct kap_map *taps;  /* by handle */
     uint64_t task_seq;
+    struct kap_catch_up_queue catch_up[KAP_CATCH_UP_KINDS];
     void (*on_failure)(void *ctx, struct kap_str id, const char *error);
     void *on_failure_ctx;
 
@@ -237,12 +261,15 @@ struct kap_engine {
     _Atomic unsigned nwaiters;
     const atomic_uint *brake; /* NULL: input is not slowed down */
 
-    kap_mutex order_lock;      /* logged input reaches all workers in the same order */
+    kap_mutex order_lock;      /* input reaches all workers in the same order */
     struct kap_engine_log log; /* zeroed: there is none */
     int64_t logged_ns;         /* later entries of the log have later times */
+    struct kap_holds holds;
     /* ordered.c */
     _Atomic bool is_ordered;
-    _Atomic int64_t ahead_ns; /* see struct kap_entry_time */
+    _Atomic int64_t ahead_ns;   /* see struct kap_entry_time */
+    int64_t applied_ns;         /* the time of the latest entry */
+    _Atomic int64_t resumed_ns; /* that of the latest one after a pause of KAP_OVERDUE_NS */
     void (*tick)(void *ctx);
     void *tick_ctx;
     struct kap_clock node_clock;
@@ -268,16 +295,15 @@ void kap_worker_send(struct kap_worker *w, struct kap_msg *m);
 /* Runs fn on the worker, after what was sent before, and waits for it. */
 void kap_worker_call(struct kap_worker *w, void (*fn)(struct kap_worker *w, void *ctx), void *ctx);
 void kap_worker_input(struct kap_worker *w, struct kap_msg *m);
-/* On the worker: takes a task in, or out (its shard is left to the caller). */
-void kap_worker_add_task(struct kap_worker *w, struct kap_task *t);
+/* On the worker: lets the nodes of a task be woken; passes it live input and fires its timers; ends both, and leaves its shard to
+ * the caller. */
+void kap_worker_attach_task(struct kap_task *t);
+void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t);
 void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t);
 /* On the worker: fires the timers that are due before an entry of a cluster. */
 void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *at);
-void kap_worker_fire_until(struct kap_worker *w, int64_t clock_ns);
-void kap_worker_fire_task(struct kap_worker *w, struct kap_task *t, int64_t clock_ns); /* each one, however overdue */
+void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns); /* the next one, which is due */
 void kap_worker_forget_series(struct kap_worker *w, uint32_t id);
-/* On the worker: false if the task reads no point of the series. */
-bool kap_worker_may_feed(const struct kap_task *t, const struct kap_series *s);
 /* On the worker: gives points to one of its tasks only. */
 void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b);
 
@@ -323,13 +349,6 @@ size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, st
 /* ordered.c */
 int64_t kap_engine_now(const struct kap_engine *e);
 
-/* recovery.c */
-int64_t kap_recovery_position(const struct kap_recovery *r); /* the time of its last entry */
-/* The recovery has all input of the task after this time, up to its held points. 0: that is not known for any time. */
-int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_held *held);
-/* On the worker of the task, before its held input, which begins at `until_ns` by the clock of the entries. */
-void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held, int64_t until_ns);
-
 /* input.c */
 void kap_input_done(struct kap_input *in); /* NULL is fine */
 struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool bounded);
@@ -350,17 +369,6 @@ void kap_tasks_stop_all(struct kap_engine *e);
 struct kap_worker *kap_task_worker(struct kap_engine *e, struct kap_str id); /* NULL: it does not execute */
 /* On its worker: the task of that ID if it runs here, and is that one (seq 0: any). */
 struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64_t seq);
-/* As kap_engine_tap(), on a worker of choice. */
-uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const struct kap_dbrp *dbrps, size_t n,
-                           void (*fn)(void *ctx, const struct kap_point *p), void *ctx);
-
-/* held_input.c */
-int64_t kap_held_complete_after(const struct kap_task *t,
-                                const struct kap_held *held); /* see kap_node_gets_input_since(); 0: never */
-void kap_hold_begin(struct kap_hold *h);                      /* on the worker, when the task has left it */
-struct kap_worker *kap_hold_worker(const struct kap_hold *h); /* the only one that has its points; else NULL */
-/* On the worker of the task, which is there already. */
-void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);
 
 /* It changes only when the wall clock is set. */
 static inline int64_t kap_engine_wall_ahead(const struct kap_engine *e)

@@ -9,6 +9,7 @@
 static const struct kap_engine_limits default_limits = {
     .queue_bytes = 4u << 20,
     .loop_bytes = 64u << 20,
+    .held_bytes = 256u << 20,
     .max_series = 1u << 20,
     .max_measurements = 100000,
     .max_names = 4u << 20,
@@ -19,6 +20,7 @@ static struct kap_engine_limits limits_of(const struct kap_engine_limits *l)
     return (struct kap_engine_limits){
         .queue_bytes = l->queue_bytes ? l->queue_bytes : default_limits.queue_bytes,
         .loop_bytes = l->loop_bytes ? l->loop_bytes : default_limits.loop_bytes,
+        .held_bytes = l->held_bytes ? l->held_bytes : default_limits.held_bytes,
         .max_series = l->max_series ? l->max_series : default_limits.max_series,
         .max_measurements = l->max_measurements ? l->max_measurements : default_limits.max_measurements,
         .task_bytes = l->task_bytes,
@@ -40,6 +42,7 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
     kap_series_limit_names(e->cache, e->limits.max_names);
     e->ingress_dbs = kap_map_new();
     e->tasks = kap_map_new();
+    e->holds.measurements = kap_map_new();
     e->taps = kap_map_new();
     kap_mutex_init(&e->ingress_dbs_lock, "engine:ingress_dbs");
     kap_mutex_init(&e->ingress_lock, "engine:ingress");
@@ -95,6 +98,7 @@ void kap_engine_free(struct kap_engine *e)
     free_entrances(e);
     kap_map_free(e->tasks);
     kap_map_free(e->taps);
+    kap_map_free(e->holds.measurements);
     kap_free(e->workers);
     kap_mutex_destroy(&e->ingress_dbs_lock);
     kap_mutex_destroy(&e->ingress_lock);
@@ -115,6 +119,7 @@ static void nothing(struct kap_worker *w, void *ctx)
  * other may never be done. */
 void kap_engine_drain(struct kap_engine *e)
 {
+    (void)kap_engine_await_tasks(e, INT64_MAX);
     do {
         for (unsigned i = 0; i < e->nworkers; i++)
             kap_worker_call(&e->workers[i], nothing, NULL);

@@ -32,6 +32,7 @@ struct kap_recovery;   /* stream/engine/recovery.h */
 struct kap_engine_limits {   /* 0: the default */
     size_t queue_bytes;      /* of parsed points waiting per worker (4 MiB: more would not be in its caches any more) */
     size_t loop_bytes;       /* waiting from loopback and other input that cannot wait (64 MiB) */
+    size_t held_bytes;       /* of held points that the input log lacks (256 MiB) */
     size_t max_series;       /* in the series cache; the least used leave it, nothing else happens (1,048,576) */
     size_t max_measurements; /* ingress counters; further measurements share one, named "" (100,000) */
     size_t task_bytes;       /* that a task may hold before it is ended (no limit) */
@@ -57,11 +58,10 @@ enum { KAP_SILENT_GROUPS_HOURS = 48 };
 
 /* ---- tasks ---- */
 
-/* Points that came before a task starts: it gets those that were held since a mark, then all later ones, without those
+/* Points that came before a task starts: it gets those that were held, then all later ones, without those
  * that its state has. See stream/engine/held_input.h. */
 struct kap_held {
-    const struct kap_hold *hold; /* stays the caller's; NULL: none */
-    uint32_t since;
+    struct kap_hold *hold; /* stays the caller's; NULL: none */
     /* Replicas on other members have processed the first held points before they were replaced too. Alert nodes skip those
      * for which their topic has an event. */
     bool overlaps;
@@ -71,9 +71,11 @@ struct kap_held {
     int64_t after_ns; /* held entries of a cluster up to this position are left out; 0: none is */
     /* Points that the state has from InfluxDB. They may still arrive here, and do not count again: NULL: there are none. */
     struct kap_point_set *read;
-    const struct kap_recovery *recovery; /* points from before the restart; stays the caller's; NULL: none */
-    int64_t position_ns;                 /* of the task's own checkpoint in the input log; 0: not known */
-    int64_t complete_after_ns;           /* of that log, see kap_input_log_stats; 0: not known */
+    struct kap_recovery *recovery; /* points from before the restart; stays the caller's; NULL: none */
+    int64_t position_ns;           /* of the task's own checkpoint in the input log; 0: not known */
+    int64_t skipped_ns;            /* entries up to this position are not replayed, even if the checkpoint is older */
+    int64_t outputs_stored_ns;     /* the outputs for the entries up to this position were stored; 0: not known */
+    int64_t complete_after_ns;     /* of that log, see kap_input_log_stats; 0: not known */
     bool is_outdated; /* the task has run elsewhere between that checkpoint and the recovery's first point */
 };
 
@@ -142,7 +144,7 @@ enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id,
 /* The same, appended to `out`. */
 enum kap_status kap_engine_task_save(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
                                      struct kap_error *err);
-/* A number that moves on with everything that may change the state of the task's nodes; 0: it does not execute. */
+/* A number that moves on with everything that may change the state of the task's nodes; 0: it does not execute, or is behind. */
 uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id);
 
 /* Runs fn on the task's worker, between two messages, after what was accepted before; waits for it. For what

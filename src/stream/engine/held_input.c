@@ -1,137 +1,185 @@
-#include "stream/engine/held_input.h"
+/* Holds, and the entries that memory keeps for them. The engine's order lock protects both. */
+#include "stream/engine/catch_up.h"
 
+#include "base/data/packed.h"
 #include "base/mem.h"
-#include "stream/engine/core.h"
 #include "stream/runtime/point_set.h"
 
-/* Lines are parsed again in pieces of about this size. */
-#define PIECE_BYTES (256u << 10)
+/* ---- sets of measurements ---- */
 
-struct held {
-    const struct kap_source *source;
-    size_t at;
-    uint32_t n;
-    uint32_t mark; /* the latest one before it */
-    uint32_t name; /* hash of the measurement's */
-    bool is_brought;
-    int64_t position_ns, clock_ns; /* of its entry; 0: it has none */
-    uint64_t key;                  /* see stream/runtime/point_set.h */
-};
-
-/* What one worker gets; all but `worker` and `tap` is its thread's own. */
-struct part {
-    struct kap_engine *engine;
-    struct kap_worker *worker;
-    uint64_t tap;
-    size_t max_bytes;
-    bool is_early;       /* the task that is being replaced still gets the points */
-    bool brakes;         /* when it is full, input waits and nothing is dropped */
-    uint32_t mark, lost; /* points were dropped that are behind the mark `lost` */
-    int64_t lost_ns;     /* the position of the latest one of them */
-    struct kap_buf text;
-    struct held *v;
-    size_t n, cap;
-};
-
-struct kap_hold {
-    struct kap_engine *engine;
-    uint32_t mark;
-    struct kap_worker *only; /* NULL: all workers hold points */
-    int64_t began_ns;    /* with `only`: the time of the last entry that the replaced task has had; 0: it had none */
-    struct part parts[]; /* one for each worker */
-};
-
-static uint32_t name_hash(const struct kap_sym *name)
+static struct kap_str key_of(const struct kap_measurement *m)
 {
-    return (uint32_t)kap_str_hash(kap_sym_str(name));
+    return kap_strn((const char *)m, sizeof *m);
 }
 
-/* No answer is wrong but a false one: what the task does not want is not let into it. */
-static bool may_read(const struct kap_task *t, uint32_t name)
+void kap_measurements_add(struct kap_map *set, const struct kap_hold *h, int times)
 {
-    for (size_t i = 0; i < t->nbranches && !t->all_names; i++)
-        if (name_hash(t->branches[i]->key.name) == name)
-            return true;
-    return t->all_names;
+    for (size_t i = 0; i < h->n; i++) {
+        const struct kap_str key = key_of(&h->measurements[i]);
+        const intptr_t count = (intptr_t)kap_map_get(set, key) + times;
+        if (count)
+            (void)kap_map_put(set, key, (void *)count);
+        else
+            (void)kap_map_del(set, key);
+    }
 }
 
-/* So many at a time that what moves stays small beside what comes. */
-static void drop_older_half(struct part *p)
+bool kap_measurements_contain(const struct kap_map *set, struct kap_measurement m)
 {
-    const size_t gone = (p->n + 1) / 2, at = gone < p->n ? p->v[gone].at : p->text.n;
-    p->lost = p->v[gone - 1].mark;
-    p->lost_ns = p->v[gone - 1].position_ns;
-    p->n -= gone;
-    memmove(p->v, p->v + gone, p->n * sizeof *p->v);
-    for (size_t i = 0; i < p->n; i++)
-        p->v[i].at -= at;
-    p->text.n -= at;
-    if (p->text.n)
-        memmove(p->text.p, p->text.p + at, p->text.n);
+    return kap_map_get(set, key_of(&m)) || kap_map_get(set, key_of(&(struct kap_measurement){ m.db, NULL }));
 }
 
-static void on_point(void *ctx, const struct kap_point *point)
+/* ---- kept entries ---- */
+
+static void drop_oldest(struct kap_holds *all)
 {
-    struct part *p = ctx;
-    if (p->is_early)
+    struct kap_kept_entry *oldest = &all->kept[all->first++];
+    all->bytes -= sizeof *oldest + oldest->bytes;
+    kap_free(oldest->points);
+    if (all->first * 2 < all->n)
         return;
-    const size_t at = p->text.n;
-    kap_line_write(&p->text, point, 1);
-    const struct kap_str line = kap_strn(p->text.p + at, p->text.n - at);
-    if (line.n == 0)
-        return; /* no fields: no task can use it */
-    KAP_GROW(p->v, p->cap, p->n + 1);
-    p->v[p->n++] = (struct held){
-        /* Entrances live as long as the engine, and each has the one source that its points' symbols are of. */
-        .source = &kap_ingress_db_get(p->engine, kap_sym_str(point->db), kap_sym_str(point->rp), false)->source,
-        .at = at,
-        .n = (uint32_t)line.n,
-        .mark = p->mark,
-        .name = name_hash(point->name),
-        .is_brought = p->worker->at.is_brought,
-        .position_ns = p->worker->at.position_ns,
-        .clock_ns = p->worker->at.clock_ns,
-        .key = kap_point_key(point),
-    };
-    if (p->text.n + p->n * sizeof *p->v <= p->max_bytes)
+    all->n -= all->first;
+    memmove(all->kept, all->kept + all->first, all->n * sizeof *all->kept);
+    all->first = 0;
+    if (all->n == 0) {
+        kap_free(KAP_STEAL(all->kept));
+        all->cap = 0;
+    }
+}
+
+static void drop_unneeded(struct kap_holds *all)
+{
+    int64_t earliest_ns = INT64_MAX;
+    for (const struct kap_hold *h = all->list; h && all->n; h = h->next)
+        earliest_ns = KAP_MIN(earliest_ns, h->position_ns);
+    while (all->n && all->kept[all->first].at.position_ns <= earliest_ns)
+        drop_oldest(all);
+}
+
+static void apply_limit(struct kap_engine *e)
+{
+    struct kap_holds *all = &e->holds;
+    while (all->n && all->brakes == 0 && all->bytes > e->limits.held_bytes) {
+        all->lost_ns = all->kept[all->first].at.position_ns;
+        drop_oldest(all);
+    }
+    all->is_full = all->bytes > e->limits.held_bytes;
+}
+
+static void pack_held_points(const struct kap_input *in, struct kap_kept_entry *to)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    KAP_AUTO_FREE struct kap_line_point *points = KAP_ARRAY(struct kap_line_point, in->batch.n);
+    struct kap_line_batch held = in->batch;
+    held.points = points;
+    held.n = 0;
+    for (const struct kap_line_point *p = in->batch.points; p < in->batch.points + in->batch.n; p++)
+        if (kap_measurements_contain(in->engine->holds.measurements,
+                                     (struct kap_measurement){ in->db, p->series->family->name }))
+            points[held.n++] = *p;
+    if (held.n == 0)
         return;
-    if (p->brakes)
-        atomic_store(&p->worker->hold_is_full, true);
+    kap_packed_write(&held, &packed);
+    to->points = memcpy(kap_alloc(packed.n), packed.p, packed.n);
+    to->bytes = packed.n;
+}
+
+void kap_held_add_entry(const struct kap_input *in, bool is_in_log)
+{
+    struct kap_holds *all = &in->engine->holds;
+    struct kap_kept_entry entry = { .at = in->at, .source = &in->db->source };
+    entry.at.position_ns = in->logged_ns;
+    if (!is_in_log)
+        pack_held_points(in, &entry);
+    const bool has_usual_time = !in->at.is_brought && in->at.clock_ns == (all->are_positions_times ? in->logged_ns : 0);
+    if (is_in_log ? has_usual_time : !entry.points)
+        return;
+    KAP_GROW(all->kept, all->cap, all->n + 1);
+    all->kept[all->n++] = entry;
+    all->bytes += sizeof entry + entry.bytes;
+    apply_limit(in->engine);
+}
+
+bool kap_held_find_entry(struct kap_engine *e, int64_t after_ns, int64_t until_ns, struct kap_kept_entry *ret)
+{
+    const struct kap_holds *all = &e->holds;
+    kap_lock(&e->order_lock);
+    size_t low = all->first;
+    for (size_t high = all->n; low < high;) {
+        const size_t middle = (low + high) / 2;
+        if (all->kept[middle].at.position_ns <= after_ns)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    const bool is_found = low < all->n && all->kept[low].at.position_ns <= until_ns;
+    if (is_found) {
+        *ret = all->kept[low];
+        ret->points = ret->points ? memcpy(kap_alloc(ret->bytes), ret->points, ret->bytes) : NULL;
+    }
+    kap_unlock(&e->order_lock);
+    return is_found;
+}
+
+int64_t kap_held_lost_position(struct kap_engine *e)
+{
+    const int64_t in_log_ns = e->log.lost_position ? e->log.lost_position(e->log.ctx) : 0;
+    return KAP_MAX(in_log_ns, atomic_load(&e->holds.lost_ns));
+}
+
+/* ---- holds ---- */
+
+/* Under the lock. */
+static void count_hold(const struct kap_hold *h, int times)
+{
+    kap_measurements_add(h->engine->holds.measurements, h, times);
+    for (size_t i = 0; i < h->n; i++)
+        h->measurements[i].db->holds += times;
+}
+
+static struct kap_hold *add_hold(struct kap_hold model)
+{
+    struct kap_engine *e = model.engine;
+    struct kap_holds *all = &e->holds;
+    struct kap_hold *h = KAP_NEW(struct kap_hold);
+    *h = model;
+    kap_lock(&e->order_lock);
+    if (h->position_ns == KAP_HOLD_NOW)
+        h->position_ns = e->logged_ns;
+    h->next = all->list;
+    h->link = &all->list;
+    if (h->next)
+        h->next->link = &h->next;
     else
-        drop_older_half(p);
-}
-
-static struct kap_hold *hold_new(struct kap_engine *e, size_t max_bytes)
-{
-    struct kap_hold *h = kap_calloc(1, sizeof *h + e->nworkers * sizeof h->parts[0]);
-    h->engine = e;
-    for (unsigned i = 0; i < e->nworkers; i++)
-        h->parts[i] = (struct part){ .engine = e, .worker = &e->workers[i], .max_bytes = max_bytes };
+        all->are_positions_times = kap_engine_is_ordered(e);
+    all->list = h;
+    all->brakes += h->brakes;
+    count_hold(h, 1);
+    kap_unlock(&e->order_lock);
     return h;
 }
 
-struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n, size_t max_bytes)
+static struct kap_hold *hold_databases(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n, bool is_of_reload)
 {
-    struct kap_hold *h = hold_new(e, max_bytes);
-    for (unsigned i = 0; i < e->nworkers; i++)
-        h->parts[i].tap = kap_engine_tap_on(e, &e->workers[i], dbrps, n, on_point, &h->parts[i]);
-    return h;
+    struct kap_hold model = { e, .position_ns = KAP_HOLD_NOW, .is_of_reload = is_of_reload, .brakes = is_of_reload,
+                              .n = n };
+    model.measurements = KAP_ARRAY(struct kap_measurement, n + 1);
+    for (size_t i = 0; i < n; i++)
+        model.measurements[i].db = kap_ingress_db_get(e, dbrps[i].db, dbrps[i].rp, false);
+    return add_hold(model);
 }
 
-/* Workers get the writes of several clients in different orders. So only the task's own worker knows which points come
- * after the task's last one, and the successor runs there too. */
-struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, const struct kap_dbrp *dbrps, size_t n,
-                                       size_t max_bytes)
+struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n)
 {
-    struct kap_worker *w = kap_task_worker(e, id);
-    if (!w)
+    return hold_databases(e, dbrps, n, false);
+}
+
+struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, const struct kap_dbrp *dbrps, size_t n)
+{
+    kap_engine_await_task(e, id, INT64_MAX);
+    if (!kap_engine_executing(e, id))
         return NULL;
-    struct kap_hold *h = hold_new(e, max_bytes);
-    struct part *p = &h->parts[w->number];
-    h->only = w;
-    h->mark = p->mark = 1;
-    p->is_early = p->brakes = true;
-    p->tap = kap_engine_tap_on(e, w, dbrps, n, on_point, p);
+    struct kap_hold *h = hold_databases(e, dbrps, n, true);
     kap_lock(&e->tasks_lock);
     struct kap_task *t = kap_map_get(e->tasks, id);
     if (t)
@@ -140,99 +188,106 @@ struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, 
     return h;
 }
 
-void kap_hold_begin(struct kap_hold *h)
+struct kap_hold *kap_hold_for_task(struct kap_engine *e, const struct kap_task *t, int64_t position_ns)
 {
-    h->parts[h->only->number].is_early = false;
-    h->began_ns = h->only->at.clock_ns;
+    struct kap_hold model = { e, .position_ns = position_ns, .brakes = true };
+    model.measurements = KAP_ARRAY(struct kap_measurement, t->ningress_dbs * t->nbranches + 1);
+    for (size_t i = 0; i < t->ningress_dbs; i++)
+        for (size_t k = 0; k < t->nbranches; k++)
+            model.measurements[model.n++] = (struct kap_measurement){ t->ingress_dbs[i], t->branches[k]->key.name };
+    return add_hold(model);
 }
 
-struct kap_worker *kap_hold_worker(const struct kap_hold *h)
+void kap_hold_select(struct kap_hold *h, const struct kap_held_measurement *v, size_t n)
 {
-    return h ? h->only : NULL;
+    struct kap_measurement *selected = KAP_ARRAY(struct kap_measurement, n + 1);
+    for (size_t i = 0; i < n; i++)
+        selected[i] = (struct kap_measurement){ kap_ingress_db_get(h->engine, v[i].db, v[i].rp, false),
+                                                v[i].name.n ? kap_sym(v[i].name) : NULL };
+    kap_lock(&h->engine->order_lock);
+    const struct kap_hold former = *h;
+    h->measurements = selected;
+    h->n = n;
+    count_hold(h, 1);
+    count_hold(&former, -1);
+    kap_unlock(&h->engine->order_lock);
+    kap_free(former.measurements);
 }
 
-static void release_brake(struct kap_worker *w, void *ctx)
+void kap_hold_begin(struct kap_hold *h, const struct kap_worker *w)
 {
-    struct kap_hold *h = ctx;
-    h->parts[w->number].brakes = false;
-    atomic_store(&w->hold_is_full, false);
+    struct kap_engine *e = h->engine;
+    kap_lock(&e->order_lock);
+    h->position_ns = KAP_MAX(h->position_ns, atomic_load(&w->logged_ns));
+    h->began_ns = w->at.clock_ns;
+    drop_unneeded(&e->holds);
+    apply_limit(e);
+    kap_unlock(&e->order_lock);
 }
 
 void kap_hold_release_brake(struct kap_hold *h)
 {
-    kap_worker_call(h->only, release_brake, h);
-    kap_engine_room(h->engine);
-}
-
-bool kap_hold_is_of_reload(const struct kap_hold *h)
-{
-    return h && h->only;
-}
-
-struct listing {
-    const struct kap_hold *h;
-    struct kap_point_set *to;
-};
-
-static void list_keys(struct kap_worker *w, void *ctx)
-{
-    const struct listing *l = ctx;
-    const struct part *p = &l->h->parts[w->number];
-    for (size_t i = 0; i < p->n; i++)
-        kap_point_set_add(l->to, p->v[i].key);
-}
-
-void kap_hold_keys(const struct kap_hold *h, struct kap_point_set *to)
-{
-    kap_worker_call(h->only, list_keys, &(struct listing){ h, to });
+    struct kap_engine *e = h->engine;
+    kap_lock(&e->order_lock);
+    e->holds.brakes -= h->brakes;
+    h->brakes = false;
+    drop_unneeded(&e->holds);
+    apply_limit(e);
+    kap_unlock(&e->order_lock);
+    kap_engine_room(e);
 }
 
 void kap_hold_free(struct kap_hold *h)
 {
     if (!h)
         return;
-    for (unsigned i = 0; i < h->engine->nworkers; i++) {
-        kap_engine_untap(h->engine, h->parts[i].tap);
-        kap_buf_done(&h->parts[i].text);
-        kap_free(h->parts[i].v);
-    }
+    kap_lock(&h->engine->order_lock);
+    *h->link = h->next;
+    if (h->next)
+        h->next->link = h->link;
+    count_hold(h, -1);
+    drop_unneeded(&h->engine->holds);
+    kap_unlock(&h->engine->order_lock);
+    if (h->brakes)
+        kap_hold_release_brake(h);
+    kap_free(h->measurements);
     kap_free(h);
 }
 
-static void set_mark(struct kap_worker *w, void *ctx)
+/* ---- what a hold has ---- */
+
+int64_t kap_hold_position(const struct kap_hold *h)
 {
-    struct kap_hold *h = ctx;
-    h->parts[w->number].mark = h->mark;
+    return h->position_ns;
 }
 
-uint32_t kap_hold_mark(struct kap_hold *h)
+bool kap_hold_is_of_reload(const struct kap_hold *h)
 {
-    h->mark++;
-    for (unsigned i = 0; i < h->engine->nworkers; i++)
-        kap_worker_call(h->parts[i].worker, set_mark, h);
-    return h->mark;
+    return h && h->is_of_reload;
 }
 
-struct look {
-    const struct kap_held *held;
-    bool has_lost;
-};
-
-static void look(struct kap_worker *w, void *ctx)
+bool kap_hold_has_input(const struct kap_hold *h)
 {
-    struct look *l = ctx;
-    const struct part *p = &l->held->hold->parts[w->number];
-    l->has_lost |= p->lost >= l->held->since && (!l->held->after_ns || p->lost_ns > l->held->after_ns);
+    for (size_t i = 0; i < h->n; i++)
+        if (h->measurements[i].db->logged_ns > h->position_ns)
+            return true;
+    return false;
+}
+
+static void add_key(void *set, const struct kap_point *p)
+{
+    kap_point_set_add(set, kap_point_key(p));
+}
+
+void kap_hold_keys(const struct kap_hold *h, struct kap_point_set *to)
+{
+    kap_past_input_each_point(h, h->position_ns, kap_engine_position(h->engine), add_key, to);
 }
 
 bool kap_hold_complete(const struct kap_held *held)
 {
     const struct kap_hold *h = held->hold;
-    struct look l = { .held = held };
-    for (unsigned i = 0; i < h->engine->nworkers; i++)
-        if (h->parts[i].tap)
-            kap_worker_call(h->parts[i].worker, look, &l);
-    return !l.has_lost;
+    return !kap_hold_has_input(h) || kap_held_lost_position(h->engine) <= KAP_MAX(h->position_ns, held->after_ns);
 }
 
 /* A task that was filled skips the points that it has read, and `stats` nodes have not counted those. */
@@ -240,68 +295,6 @@ int64_t kap_held_complete_after(const struct kap_task *t, const struct kap_held 
 {
     if (!held->hold || held->read)
         return 0;
-    const int64_t after_ns = held->hold->only ? held->hold->began_ns : kap_recovery_complete_after(t, held);
+    const int64_t after_ns = held->hold->is_of_reload ? held->hold->began_ns : kap_recovery_complete_after(t, held);
     return after_ns && kap_hold_complete(held) ? after_ns : 0;
-}
-
-/* Where the points behind a mark begin. */
-static size_t first_behind(const struct part *p, uint32_t mark)
-{
-    size_t low = 0, high = p->n;
-    while (low < high) {
-        const size_t mid = (low + high) / 2;
-        if (p->v[mid].mark < mark)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low;
-}
-
-/* The number of distinct names has a limit, at which single lines are refused. The task gets the others. */
-static void feed_piece(struct kap_worker *w, struct kap_task *t, const struct kap_source *source, struct kap_str lines)
-{
-    struct kap_line_parser *parser = kap_line_parser_new();
-    struct kap_line_batch batch = { 0 };
-    const struct kap_line_options opts = { .unit_ns = 1 };
-    (void)kap_line_parse(parser, w->engine->cache, source, lines, &opts, &batch, NULL);
-    if (batch.n > 0)
-        kap_worker_feed(w, t, &batch);
-    kap_line_batch_done(&batch);
-    kap_line_parser_free(parser);
-}
-
-/* Whether the state that the task starts with has the point. */
-static bool is_contained(const struct kap_held *held, const struct held *v)
-{
-    return (held->after_ns && v->position_ns <= held->after_ns) ||
-           (held->read && kap_point_set_has(held->read, v->key));
-}
-
-/* In a cluster the task gets each point at the time of its entry, and its timers fire between the same points as those of
- * the other replicas. */
-void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held)
-{
-    const struct part *p = &held->hold->parts[w->number];
-    KAP_AUTO_BUF struct kap_buf lines = { 0 };
-    size_t first = first_behind(p, held->since);
-    while (first < p->n && is_contained(held, &p->v[first]))
-        first++;
-    kap_recovery_feed(w, t, held, first < p->n ? p->v[first].clock_ns : w->at.clock_ns);
-    for (size_t i = first; i < p->n; i++) {
-        const struct held *v = &p->v[i];
-        if (may_read(t, v->name) && !is_contained(held, v)) {
-            if (lines.n == 0)
-                kap_worker_fire_until(w, v->clock_ns);
-            kap_buf_addn(&lines, p->text.p + v->at, v->n);
-        }
-        const bool ends = i + 1 == p->n || v[1].source != v->source || lines.n >= PIECE_BYTES ||
-                          v[1].clock_ns != v->clock_ns || v[1].is_brought != v->is_brought;
-        if (!ends || lines.n == 0)
-            continue;
-        kap_pin_entry(v->clock_ns, v->is_brought);
-        feed_piece(w, t, v->source, kap_buf_str(&lines));
-        kap_pin_entry(0, false);
-        kap_buf_reset(&lines);
-    }
 }

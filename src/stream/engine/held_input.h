@@ -1,9 +1,10 @@
-/* Input that is held back while a task waits for its state, or is replaced.
+/* The input of a task that waits for its state, or is replaced.
  *
- * Tasks that read the same databases share a hold. Each starts with the points after its mark.
+ * A *hold* is a position in the input log. A task that starts with it reads the later entries from there (catch_up.c). Memory has
+ * only what the log does not take, as when it is turned off or the disk is full, and only the measurements that holds select.
  *
- * Ownership: a hold belongs to the caller until kap_hold_free(), after its last use. Threads: any except workers;
- * marks are set by one thread at a time. Limits: when a hold exceeds its size in bytes, it keeps the newest points. */
+ * Ownership: a hold belongs to the caller, who may free it as soon as the task has been started. Threads: any except workers.
+ * Limits: memory keeps the newest kap_engine_limits.held_bytes. */
 #ifndef KAP_STREAM_ENGINE_HELD_INPUT_H
 #define KAP_STREAM_ENGINE_HELD_INPUT_H
 
@@ -11,21 +12,25 @@
 
 struct kap_hold;
 
-/* Collects the points written to these databases and policies from now on, on each worker up to `max_bytes` of them. */
-struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n, size_t max_bytes);
-/* For a task that is about to be replaced: collects the points from the moment at which the task is stopped, behind
- * mark 1. The caller must stop the task before it frees the hold. While more than `max_bytes` are held, input waits
- * and nothing is dropped, until kap_hold_release_brake(). One such hold brakes at a time. NULL: the task does not execute. */
-struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, const struct kap_dbrp *dbrps, size_t n,
-                                       size_t max_bytes);
-void kap_hold_release_brake(struct kap_hold *h); /* must be called once for such a hold */
-/* A new mark: what comes after this call is behind it and behind all earlier ones. 1 and up. */
-uint32_t kap_hold_mark(struct kap_hold *h);
-/* False: points that the task is to get were dropped, as more came than is kept. */
+/* Holds the points that are written to these databases and policies from now on. */
+struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n);
+/* For a task that is about to be replaced: holds the points from the moment at which the task is stopped. The caller must stop
+ * the task before it frees the hold. While the memory for held points is full, input waits and nothing is dropped, until
+ * kap_hold_release_brake(). NULL: the task does not execute. */
+struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, const struct kap_dbrp *dbrps, size_t n);
+void kap_hold_release_brake(struct kap_hold *h);
+
+struct kap_held_measurement {
+    struct kap_str db, rp, name; /* name "": all */
+};
+/* From now on only these measurements are held. The position stays. */
+void kap_hold_select(struct kap_hold *h, const struct kap_held_measurement *v, size_t n);
+int64_t kap_hold_position(const struct kap_hold *h); /* The later entries are held. */
+/* False: points that the task is to get are neither in the input log nor in memory. */
 bool kap_hold_complete(const struct kap_held *held);
-/* Adds the keys of the points that a hold of kap_engine_hold_after() has so far. Waits for its worker. */
+/* Adds the keys of the points that are held so far. Reads the input log. */
 void kap_hold_keys(const struct kap_hold *h, struct kap_point_set *to);
-/* Whether it is such a hold. NULL is none. */
+/* Whether it is a hold of kap_engine_hold_after(). NULL is none. */
 bool kap_hold_is_of_reload(const struct kap_hold *h);
 void kap_hold_free(struct kap_hold *h); /* NULL is fine */
 

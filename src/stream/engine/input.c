@@ -1,5 +1,5 @@
 /* The way in: ingress_dbs (database and policy), counters, parsing, and handing batches to workers. */
-#include "stream/engine/core.h"
+#include "stream/engine/catch_up.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -53,6 +53,12 @@ void kap_ingress_db_use(struct kap_engine *e, struct kap_ingress_db *en, unsigne
     const uint64_t mask = atomic_load(&en->workers);
     atomic_store(&en->workers, en->users[worker] ? mask | bit : mask & ~bit);
     kap_unlock(&e->ingress_dbs_lock);
+}
+
+static bool has_readers(const struct kap_ingress_db *en)
+{
+    return atomic_load(&en->workers) || atomic_load(&en->holds) ||
+           atomic_load(&en->workers); /* Either may replace the other. */
 }
 
 /* ---- counters ---- */
@@ -360,7 +366,7 @@ static int64_t unit_of(struct kap_str precision)
 static struct kap_ingress_db *ingress_db_of(struct kap_engine *e, const struct kap_write *w)
 {
     struct kap_ingress_db *en = kap_ingress_db_get(e, w->db, w->rp, true);
-    if (!en || w->rp.n || w->packed || atomic_load(&en->workers))
+    if (!en || w->rp.n || w->packed || has_readers(en))
         return en;
     return kap_ingress_db_get(e, w->db, KAP_STR("autogen"), true);
 }
@@ -381,11 +387,11 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
     in->is_own = w->is_own;
     in->at = (struct kap_entry_time){ 0 };
     in->began_ns = kap_clock_wall(e->clock);
-    const bool is_read = atomic_load(&en->workers) != 0;
+    const bool is_read = has_readers(en);
     /* They would keep an idle disk busy. A cluster orders them only for a task, and this member may be its standby. */
     const bool is_unread_statistics = !is_read && w->is_own && !w->is_ordered;
     in->is_for_log = e->log.add && !is_unread_statistics;
-    in->is_logged = in->is_for_log && e->log.wants(e->log.ctx);
+    in->is_logged = in->is_for_log && e->log.wants(e->log.ctx, atomic_load(&en->holds) > 0);
     in->discard = !is_read && !in->is_logged && !w->is_ordered;
     age_series(e, in->began_ns);
     *ret_opts = (struct kap_line_options){
@@ -511,9 +517,10 @@ static bool full(const struct kap_input *in, uint64_t workers)
     const size_t limit = e->limits.queue_bytes;
     if (e->brake && atomic_load_explicit(e->brake, memory_order_relaxed))
         return true;
+    if (e->holds.is_full && in->db->holds)
+        return true;
     for (unsigned i = 0; i < e->nworkers; i++)
-        if (workers >> i & 1 &&
-            (atomic_load(&e->workers[i].queued_bytes) >= limit || atomic_load(&e->workers[i].hold_is_full)))
+        if (workers >> i & 1 && atomic_load(&e->workers[i].queued_bytes) >= limit)
             return true;
     return false;
 }
@@ -597,8 +604,7 @@ static bool has_room(const struct kap_input *in, uint64_t workers, void (*wake)(
 
 bool kap_engine_has_room(struct kap_engine *e, const struct kap_input *in, void (*wake)(void *ctx), void *ctx)
 {
-    const uint64_t workers = in->batch.n ? atomic_load(&in->db->workers) : 0;
-    return workers == 0 || has_room(in, workers, wake, ctx);
+    return in->batch.n == 0 || !has_readers(in->db) || has_room(in, atomic_load(&in->db->workers), wake, ctx);
 }
 
 void kap_engine_set_log(struct kap_engine *e, const struct kap_engine_log *log, int64_t latest_ns)
@@ -619,23 +625,23 @@ void kap_engine_expect_statistics(struct kap_engine *e, struct kap_str db, struc
 static void write_to_log(struct kap_input *in, bool is_read)
 {
     struct kap_engine *e = in->engine;
-    const int64_t time_ns = in->at.position_ns ? in->at.position_ns : kap_clock_wall(e->clock);
+    const bool is_held = atomic_load(&in->db->holds) > 0;
+    const int64_t time_ns = in->at.position_ns || !in->is_logged ? in->at.position_ns : kap_clock_wall(e->clock);
     in->logged_ns = e->logged_ns = KAP_MAX(e->logged_ns + 1, time_ns);
     if (in->at.position_ns) /* An entry that this member had missed comes after its own ones, also for held input. */
         in->at.position_ns = in->logged_ns;
-    if (in->is_logged)
-        e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read);
+    atomic_store_explicit(&in->db->logged_ns, in->logged_ns, memory_order_relaxed);
+    const bool is_in_log = in->is_logged &&
+                           e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read || is_held, is_held);
+    if (is_held)
+        kap_held_add_entry(in, is_in_log);
 }
 
 static void send(struct kap_input *in, uint64_t workers)
 {
     struct kap_engine *e = in->engine;
-    const bool has_position = in->is_logged || in->at.position_ns;
-    in->logged_ns = 0;
-    if (has_position) {
-        kap_lock(&e->order_lock);
-        write_to_log(in, true);
-    }
+    if (in->loop)
+        atomic_fetch_add(&e->loop_bytes, in->bytes);
     atomic_store(&in->refs, (unsigned)__builtin_popcountll(workers));
     atomic_fetch_add(&e->inflight, 1);
     const size_t bytes = in->bytes;
@@ -648,37 +654,36 @@ static void send(struct kap_input *in, uint64_t workers)
         if (workers == 0)
             break;
     }
-    if (has_position)
-        kap_unlock(&e->order_lock);
 }
 
-static void pass_on(struct kap_input *in, uint64_t workers)
+/* The workers are chosen under the lock, so a task that catches up gets each entry either from its hold or from its worker. */
+static void pass_on(struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
-    if (workers) {
-        send(in, workers);
-        return;
-    }
-    if (in->is_logged && in->batch.n) {
+    uint64_t workers = 0;
+    if (in->batch.n) {
         kap_lock(&e->order_lock);
-        write_to_log(in, false);
+        workers = atomic_load(&in->db->workers);
+        write_to_log(in, workers != 0);
+        if (workers)
+            send(in, workers);
         kap_unlock(&e->order_lock);
     }
-    kap_input_free(in);
+    if (!workers)
+        kap_input_free(in);
 }
 
 void kap_input_apply(struct kap_input *in)
 {
     count_input(in);
-    pass_on(in, in->batch.n ? atomic_load(&in->db->workers) : 0);
+    pass_on(in);
 }
 
 bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(void *ctx), void *ctx)
 {
-    const uint64_t workers = in->batch.n ? atomic_load(&in->db->workers) : 0;
-    if (workers && !has_room(in, workers, wake, ctx))
+    if (!kap_engine_has_room(e, in, wake, ctx))
         return false;
-    pass_on(in, workers);
+    pass_on(in);
     return true;
 }
 
@@ -718,14 +723,12 @@ enum kap_status kap_engine_loop(struct kap_engine *e, const struct kap_point *p,
     struct kap_input *in = NULL;
     size_t n = 0;
     KAP_TRY(kap_engine_parse(e, &w, &in, &n, err)); /* one line: there is nothing else to keep */
-    const uint64_t workers = in->batch.n ? atomic_load(&in->db->workers) : 0;
-    if (workers == 0) {
+    if (!has_readers(in->db)) {
         kap_input_free(in);
         return KAP_OK;
     }
     in->loop = true;
-    atomic_fetch_add(&e->loop_bytes, in->bytes);
-    send(in, workers);
+    pass_on(in);
     return KAP_OK;
 }
 

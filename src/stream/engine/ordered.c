@@ -93,6 +93,9 @@ void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct k
 {
     if (at->ahead_ns)
         e->ahead_ns = at->ahead_ns;
+    if (at->clock_ns - e->applied_ns > KAP_OVERDUE_NS)
+        e->resumed_ns = at->clock_ns;
+    e->applied_ns = at->clock_ns;
     if (in) {
         in->at = *at;
         kap_input_apply(in);

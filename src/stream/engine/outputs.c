@@ -139,6 +139,7 @@ void kap_outputs_refresh(struct kap_engine *e, struct kap_str task)
     if (!w)
         return;
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + PATIENCE_NS;
+    (void)kap_engine_await_task(e, task, PATIENCE_NS);
     kap_lock(&w->paused_lock);
     if (!w->paused)
         send_refresh(w, task, &r);

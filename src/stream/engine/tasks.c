@@ -1,6 +1,5 @@
 /* Starting, stopping and watching tasks. */
-#include "stream/engine/core.h"
-#include "stream/engine/held_input.h"
+#include "stream/engine/catch_up.h"
 #include "stream/runtime/lanes.h"
 #include <stdatomic.h>
 
@@ -243,35 +242,27 @@ static enum kap_status open_shard(struct kap_engine *e, struct kap_task *t, cons
 struct add {
     struct kap_msg msg;
     struct kap_task *t;
-    const struct kap_held *held; /* the caller's until `fed`; NULL: none */
-    sem_t *fed;
 };
 
 static void run_add(struct kap_worker *w, struct kap_msg *m)
 {
-    struct add *a = (struct add *)(void *)m;
-    kap_worker_add_task(w, a->t);
-    if (a->held) {
-        a->t->shard->overlaps = a->held->overlaps;
-        if (a->held->hold)
-            kap_hold_feed(w, a->t, a->held);
-        else
-            kap_recovery_feed(w, a->t, a->held, 0);
-        if (a->t->shard) /* else it has failed */
-            a->t->shard->overlaps = false;
-        if (a->held->read && a->t->shard)
-            kap_already_read_begin(w, a->t, a->held->read);
-        sem_post(a->fed);
-    }
-    kap_free(a);
+    KAP_AUTO_FREE struct add *a = (struct add *)(void *)m;
+    if (a->t->shard)
+        kap_worker_attach_task(a->t);
+    kap_worker_admit_task(w, a->t);
 }
 
-static void let_in(struct kap_engine *e, struct kap_task *t, const struct kap_held *held, sem_t *fed)
+static void enter_databases(struct kap_engine *e, const struct kap_task *t)
 {
-    struct add *a = KAP_NEW(struct add);
-    *a = (struct add){ { .run = run_add }, t, held, fed };
     for (size_t i = 0; i < t->ningress_dbs; i++)
         kap_ingress_db_use(e, t->ingress_dbs[i], t->worker->number, 1);
+}
+
+static void let_in(struct kap_engine *e, struct kap_task *t)
+{
+    struct add *a = KAP_NEW(struct add);
+    *a = (struct add){ { .run = run_add }, t };
+    enter_databases(e, t);
     kap_worker_send(t->worker, &a->msg);
 }
 
@@ -287,7 +278,7 @@ static enum kap_status take_id(struct kap_engine *e, struct kap_task *t, struct 
             kap_unlock(&e->tasks_lock);
             return kap_fail(err, KAP_EEXIST, "task %.*s is already executing", KAP_STR_ARG(t->id));
         }
-        if (old->state == KAP_TASK_FAILED) {
+        if (old->state == KAP_TASK_FAILED && !old->is_behind) {
             kap_map_del(e->tasks, t->id);
             task_free(old);
             break;
@@ -348,20 +339,19 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
         t->shard->entered_ctx = t;
     }
     t->started_ns = kap_engine_position(e);
-    t->worker = kap_hold_worker(held.hold) ? kap_hold_worker(held.hold) : idlest(e);
+    t->worker = idlest(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
-    const bool is_fed = held.hold || held.recovery;
-    sem_t fed;
-    sem_init(&fed, 0, 0);
+    if (t->nbranches > 0 && (held.hold || held.recovery)) {
+        enter_databases(e, t);
+        kap_catch_up_begin(t, &held, NULL);
+        return KAP_OK;
+    }
     kap_lock(&e->tasks_lock);
     t->state = KAP_TASK_RUNNING;
     t->opening = false;
-    let_in(e, t, is_fed ? &held : NULL, &fed); /* before another thread can stop it */
+    let_in(e, t); /* before another thread can stop it */
     pthread_cond_broadcast(&e->tasks_changed);
     kap_unlock(&e->tasks_lock);
-    if (is_fed)
-        kap_sem_wait(&fed);
-    sem_destroy(&fed);
     return KAP_OK;
 }
 
@@ -378,7 +368,8 @@ static void leave(struct kap_engine *e, struct kap_task *t)
 /* On its worker: see stream/engine/recovery.h. */
 static int64_t position_of(const struct kap_task *t)
 {
-    return t->shard && t->shard->queried_ns ? t->shard->queried_ns : KAP_MAX(t->started_ns, t->worker->logged_ns);
+    return t->shard && t->shard->queried_ns ? t->shard->queried_ns
+                                            : KAP_MAX(t->started_ns, atomic_load(&t->worker->logged_ns));
 }
 
 static void run_stop(struct kap_worker *w, void *ctx)
@@ -386,7 +377,7 @@ static void run_stop(struct kap_worker *w, void *ctx)
     struct kap_task *t = ctx;
     t->stopped_ns = position_of(t);
     if (t->hold_after)
-        kap_hold_begin(t->hold_after);
+        kap_hold_begin(t->hold_after, w);
     kap_worker_remove_task(w, t);
 }
 
@@ -436,7 +427,9 @@ static enum kap_status stop(struct kap_engine *e, struct kap_str id, bool settle
                             struct kap_error *err)
 {
     kap_lock(&e->tasks_lock);
-    struct kap_task *t = (struct kap_task *)kap_map_get(e->tasks, id);
+    struct kap_task *t;
+    while ((t = kap_map_get(e->tasks, id)) && t->is_behind)
+        kap_cond_wait(&e->tasks_changed, &e->tasks_lock);
     if (!t || t->state == KAP_TASK_STOPPING) {
         kap_unlock(&e->tasks_lock);
         return no_task(id, err);
@@ -463,22 +456,8 @@ enum kap_status kap_engine_stop_saving(struct kap_engine *e, struct kap_str id, 
     return stop(e, id, false, (struct last_state){ out, ret_position_ns }, err);
 }
 
-struct recovering {
-    struct kap_task *t;
-    const struct kap_held *held;
-};
-
-/* In one message, so that no input comes in between. */
-static void run_recovery(struct kap_worker *w, void *ctx)
-{
-    const struct recovering *r = ctx;
-    kap_worker_add_task(w, r->t);
-    kap_recovery_feed(w, r->t, r->held, 0);
-    kap_worker_remove_task(w, r->t);
-}
-
-enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_options *opts, struct kap_buf *state,
-                                   int64_t *ret_position_ns, struct kap_error *err)
+enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_options *opts,
+                                   const struct kap_recovery_sink *sink, struct kap_error *err)
 {
     struct kap_task *t;
     struct kap_task_options alone = *opts;
@@ -486,15 +465,26 @@ enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_o
     struct kap_held held = alone.held;
     KAP_TRY(open_task(e, &alone, &held, &t, err));
     t->worker = idlest(e);
-    kap_worker_call(t->worker, run_recovery, &(struct recovering){ t, &held });
+    atomic_fetch_add(&t->worker->ntasks, 1);
+    kap_catch_up_begin(t, &alone.held, sink);
+    return KAP_OK;
+}
+
+void kap_task_end_recovery(struct kap_task *t, const struct kap_recovery_sink *sink, int64_t position_ns)
+{
+    struct kap_engine *e = t->worker->engine;
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
     const bool has_failed = atomic_load(&t->shard->failed);
     if (!has_failed)
-        kap_shard_save(t->shard, state);
-    *ret_position_ns = KAP_MAX(held.position_ns, kap_recovery_position(held.recovery));
+        kap_shard_save(t->shard, &state);
+    kap_lock(&e->tasks_lock);
+    t->opening = false;
+    kap_unlock(&e->tasks_lock);
     kap_shard_free(KAP_STEAL(t->shard));
+    sink->done(sink->ctx, has_failed ? NULL : &state, position_ns);
+    atomic_fetch_sub(&t->worker->ntasks, 1);
     give_up_id(e, t);
     task_free(t);
-    return has_failed ? no_state(opts->id, err) : KAP_OK;
 }
 
 /* On the worker: a node has ended its task. One that is being stopped anyway is left to who stops it. */
@@ -739,7 +729,7 @@ static void save_part(struct kap_shard *s, void *ctx)
 {
     struct save *sv = ctx;
     const int64_t start_ns = read_ns(CLOCK_MONOTONIC), start_cpu_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
-    sv->early = !sv->shard && !kap_shard_save_ready(s);
+    sv->early = !sv->shard && (!kap_engine_await_task(sv->e, s->task, 0) || !kap_shard_save_ready(s));
     sv->lost = atomic_load(&s->failed);
     if (sv->early || sv->lost)
         return;
@@ -804,6 +794,7 @@ static enum kap_status make_ready(struct kap_engine *e, struct kap_str id, struc
     int64_t pause_ns = SAVE_PART_NS;
     for (;;) {
         bool ready = false;
+        (void)kap_engine_await_task(e, id, INT64_MAX);
         KAP_TRY(kap_engine_with_task(e, id, ask_ready, &ready, err));
         if (ready)
             return KAP_OK;
@@ -869,13 +860,49 @@ uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id)
 {
     kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
-    const bool running = t && t->state == KAP_TASK_RUNNING;
+    const bool running = t && t->state == KAP_TASK_RUNNING && !t->is_behind;
     uint64_t moves = running;
     const struct kap_shard *lane;
     for (unsigned i = 0; running && (lane = kap_lane(t->shard, i)); i++)
         moves += (uint64_t)kap_counter_get(&lane->moves);
     kap_unlock(&e->tasks_lock);
     return moves;
+}
+
+int64_t kap_engine_task_position(struct kap_engine *e, struct kap_str id)
+{
+    int64_t position_ns = 0;
+    kap_lock(&e->order_lock);
+    kap_lock(&e->tasks_lock);
+    const struct kap_task *t = kap_map_get(e->tasks, id);
+    if (t && t->state == KAP_TASK_RUNNING && !t->is_behind)
+        position_ns = atomic_load(&t->worker->queued_bytes) ? atomic_load(&t->worker->logged_ns) : e->logged_ns;
+    kap_unlock(&e->tasks_lock);
+    kap_unlock(&e->order_lock);
+    return position_ns;
+}
+
+int64_t kap_engine_find_largest_task(struct kap_engine *e, struct kap_buf *ret_id)
+{
+    int64_t sum = 0, most = 0;
+    void *task;
+    kap_lock(&e->tasks_lock);
+    for (size_t i = 0; kap_map_next(e->tasks, &i, NULL, &task);) {
+        const struct kap_task *t = task;
+        const bool has_shard = t->state == KAP_TASK_RUNNING || (t->is_behind && t->opening);
+        const struct kap_shard *lane;
+        int64_t bytes = 0;
+        for (unsigned k = 0; has_shard && (lane = kap_lane(t->shard, k)); k++)
+            bytes += kap_counter_get(&lane->bytes);
+        sum += bytes;
+        if (bytes > most) {
+            most = bytes;
+            kap_buf_reset(ret_id);
+            kap_buf_add(ret_id, t->id);
+        }
+    }
+    kap_unlock(&e->tasks_lock);
+    return sum;
 }
 
 /* ---- taps ---- */
@@ -885,15 +912,15 @@ static struct kap_str handle_key(const uint64_t *handle)
     return kap_strn((const char *)handle, sizeof *handle);
 }
 
-uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const struct kap_dbrp *dbrps, size_t n,
-                           void (*fn)(void *ctx, const struct kap_point *p), void *ctx)
+uint64_t kap_engine_tap(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
+                        void (*fn)(void *ctx, const struct kap_point *p), void *ctx)
 {
     struct kap_task *t = KAP_NEW(struct kap_task);
     t->id = dup_str(kap_strn("", 0));
     t->run = dup_str(kap_strn("", 0));
     t->state = KAP_TASK_RUNNING;
     t->timer_place = SIZE_MAX;
-    t->worker = w;
+    t->worker = idlest(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
     add_branch(t, NULL);
     find_entrances(e, t, dbrps, n);
@@ -902,15 +929,9 @@ uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const str
     const uint64_t handle = t->seq;
     t->tap = (struct kap_tap){ handle, fn, ctx };
     kap_map_put(e->taps, handle_key(&handle), t);
-    let_in(e, t, NULL, NULL);
+    let_in(e, t);
     kap_unlock(&e->tasks_lock);
     return handle;
-}
-
-uint64_t kap_engine_tap(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
-                        void (*fn)(void *ctx, const struct kap_point *p), void *ctx)
-{
-    return kap_engine_tap_on(e, idlest(e), dbrps, n, fn, ctx);
 }
 
 void kap_engine_untap(struct kap_engine *e, uint64_t handle)

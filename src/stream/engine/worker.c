@@ -1,4 +1,4 @@
-#include "stream/engine/core.h"
+#include "stream/engine/catch_up.h"
 #include "stream/engine/lane_workers.h"
 
 #include "base/activity.h"
@@ -17,7 +17,6 @@
 /* The clock of a cluster. */
 #define TICK_AGAIN_NS (20 * KAP_MS)    /* a worker asks for a tick again, unless an entry has come */
 #define ENTRY_SET_BACK_NS (45 * KAP_S) /* entries that a member has missed are not that old */
-#define MADE_UP_NS (10 * KAP_S)        /* timers that are overdue for longer fire once, as after a suspension */
 /* After this time without a message it is quiet. */
 #define QUIET_NS INT64_C(1000000000)
 
@@ -131,7 +130,7 @@ static void out_of_timers(struct kap_worker *w, struct kap_task *t)
  * after. */
 static void into_timers(struct kap_worker *w, struct kap_task *t)
 {
-    if (t->shard && kap_shard_next_timer(t->shard))
+    if (t->is_added && t->shard && kap_shard_next_timer(t->shard))
         kap_heap_push(&w->timers, t);
 }
 
@@ -174,24 +173,13 @@ static void fire(struct kap_worker *w, struct kap_task *t, int64_t now_ns)
 }
 
 /* Each timer fires with its own time. So its result depends only on the points before it, not on which ticks there are. */
-void kap_worker_fire_until(struct kap_worker *w, int64_t clock_ns)
+void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
 {
-    for (struct kap_task *t; (t = kap_heap_peek(&w->timers)) && kap_shard_next_timer(t->shard) <= clock_ns;) {
-        const int64_t at_ns = kap_shard_next_timer(t->shard);
-        const int64_t now_ns = clock_ns - at_ns > MADE_UP_NS ? clock_ns : at_ns;
-        const int64_t before_ns = kap_pin_time(now_ns);
-        fire(w, t, now_ns);
-        (void)kap_pin_time(before_ns);
-    }
-}
-
-void kap_worker_fire_task(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
-{
-    for (int64_t at_ns; t->shard && (at_ns = kap_shard_next_timer(t->shard)) && at_ns <= clock_ns;) {
-        const int64_t before_ns = kap_pin_time(at_ns);
-        fire(w, t, at_ns);
-        (void)kap_pin_time(before_ns);
-    }
+    const int64_t at_ns = kap_shard_next_timer(t->shard);
+    const int64_t now_ns = clock_ns - at_ns > KAP_OVERDUE_NS ? clock_ns : at_ns;
+    const int64_t before_ns = kap_pin_time(now_ns);
+    fire(w, t, now_ns);
+    (void)kap_pin_time(before_ns);
 }
 
 void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *at)
@@ -201,7 +189,8 @@ void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *a
         set_timers_back(w, back_ns);
     w->at = *at;
     w->ticked_ns = 0;
-    kap_worker_fire_until(w, at->clock_ns);
+    for (struct kap_task *t; (t = kap_heap_peek(&w->timers)) && kap_shard_next_timer(t->shard) <= at->clock_ns;)
+        kap_worker_fire_timer(w, t, at->clock_ns);
 }
 
 static int64_t ask_for_tick(struct kap_worker *w, int64_t now_ns)
@@ -433,20 +422,6 @@ static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct
     branch_unref(b);
 }
 
-bool kap_worker_may_feed(const struct kap_task *t, const struct kap_series *s)
-{
-    for (size_t k = 0; k < t->nbranches; k++) {
-        struct kap_branch *b = t->branches[k];
-        struct kap_group *group = NULL;
-        if (!may_want(b, s) || wants(b, s, &group) == KAP_UNWANTED)
-            continue;
-        if (group)
-            kap_group_unref(b->shard->groups, group);
-        return true;
-    }
-    return false;
-}
-
 /* The counters of the engine would be ahead of the task's timers. */
 static void count_at_root(struct kap_task *t, const struct kap_line_batch *b)
 {
@@ -562,7 +537,9 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
     kap_by_task_run(w);
     w->batch = NULL;
     kap_pin_entry(0, false);
-    w->logged_ns = KAP_MAX(w->logged_ns, in->logged_ns);
+    atomic_store_explicit(&w->logged_ns, in->logged_ns, memory_order_release);
+    if (w->following)
+        kap_catch_up_retain_input(w, in);
     atomic_fetch_sub(&w->queued_bytes, in->bytes);
     struct kap_engine *e = w->engine;
     kap_input_unref(in);
@@ -602,32 +579,35 @@ static void call_in(void *ctx)
     kap_worker_send(t->worker, &k->msg);
 }
 
-void kap_worker_add_task(struct kap_worker *w, struct kap_task *t)
+void kap_worker_attach_task(struct kap_task *t)
+{
+    t->shard->timers_ctx = t;
+    t->shard->timers_moved = shard_timers_moved;
+    kap_shard_attach(t->shard, call_in, t);
+}
+
+void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
 {
     for (size_t i = 0; i < t->nbranches; i++)
         kap_index_add(w->index, t->branches[i]);
     follow_clock(w);
-    if (t->shard) {
-        /* Another thread has opened its nodes, and the clock may have been set since. */
-        if (t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS && !kap_engine_is_ordered(w->engine))
-            kap_shard_clock_set_back(t->shard, t->wall_ahead_ns - w->wall_ahead_ns);
-        t->shard->timers_ctx = t;
-        t->shard->timers_moved = shard_timers_moved;
-        kap_shard_attach(t->shard, call_in, t);
-    }
+    /* Another thread has opened its nodes, and the clock may have been set since. */
+    if (t->shard && t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS && !kap_engine_is_ordered(w->engine))
+        kap_shard_clock_set_back(t->shard, t->wall_ahead_ns - w->wall_ahead_ns);
+    t->is_added = true;
     into_timers(w, t);
     if (t->is_counted) {
         t->next_counted = w->counted;
         w->counted = t;
     }
-    t->is_added = true;
     w->version++;
 }
 
 void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t)
 {
     for (size_t i = 0; i < t->nbranches; i++) {
-        kap_index_remove(w->index, t->branches[i]);
+        if (t->is_added)
+            kap_index_remove(w->index, t->branches[i]);
         t->branches[i]->dead = true;
         branch_unref(t->branches[i]);
     }

@@ -154,8 +154,7 @@ static void request(struct kap_node *n, struct state *s, const struct kap_http_r
     }
     kap_buf_addf(&name, "%s %.*s %lld %llx %s", kap_node_name(n), KAP_STR_ARG(kap_node_task_run(n)), (long long)time_ns,
                  (unsigned long long)row->tags->hash, row->name ? row->name->s : "");
-    const struct kap_request_origin origin = { kap_node_task(n), kap_buf_str(&name), s->caller,
-                                               kap_node_replays_incompletely(n) };
+    const struct kap_request_origin origin = { kap_node_task(n), kap_buf_str(&name), s->caller };
     services->http_once(services->ctx, &origin, req, ret, s->arena);
 }
 

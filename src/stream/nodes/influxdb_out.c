@@ -284,14 +284,12 @@ static void written(struct kap_node *n, struct state *s, struct target *t)
 static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
-    if (!kap_node_replays_incompletely(n)) /* It would overwrite what the previous replica has written. */
-        written(n, s, write_point(n, s, p));
+    written(n, s, write_point(n, s, p));
 }
 
 static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (!kap_node_replays_incompletely(n))
-        write_point(n, state, p);
+    write_point(n, state, p);
 }
 
 /* A batch is not cut: the size is looked at when it is whole. */

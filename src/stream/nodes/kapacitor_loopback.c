@@ -41,8 +41,6 @@ static void write_point(struct kap_node *n, struct state *s, const struct kap_po
     const struct kap_services *services = kap_node_services(n);
     struct kap_point q = *p;
     struct kap_error err;
-    if (kap_node_replays_incompletely(n)) /* With other values it would count beside that of the previous replica. */
-        return;
     q.db = s->db;
     q.rp = s->rp;
     q.name = s->name ? s->name : p->name;

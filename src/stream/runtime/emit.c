@@ -38,7 +38,7 @@ static inline enum kap_on_past handling(const struct kap_node *n)
         return KAP_PAST_RUNS;
     const bool repeats = phase == KAP_RECOVERY_MOVED ? n->run->may_repeat
                                                      : phase == KAP_RECOVERY_RECENT && n->run->is_idempotent;
-    return repeats ? KAP_PAST_RUNS : n->run->on_past;
+    return repeats && !n->shard->first->replay.has_gap ? KAP_PAST_RUNS : n->run->on_past;
 }
 
 /* A message that is watched may be timed, or followed, or both. */

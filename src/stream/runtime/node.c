@@ -42,13 +42,6 @@ bool kap_node_is_replaying(const struct kap_node *n)
     return n->shard->recovery != KAP_RECOVERY_NONE;
 }
 
-bool kap_node_replays_incompletely(const struct kap_node *n)
-{
-    const struct kap_shard *s = n->shard->first;
-    return s->replay.reach_ns &&
-           KAP_MAX(s->replay.position_ns - s->replay.since_ns, 0) < s->replay.reach_ns[n->gn->index];
-}
-
 bool kap_node_recovers(const struct kap_node *n)
 {
     return kap_node_is_replaying(n) || n->shard->first->overlaps;

@@ -243,10 +243,8 @@ struct kap_str kap_node_task_run(const struct kap_node *n); /* enable revision o
 bool kap_node_has_replicas(const struct kap_node *n);       /* other members may run the task too */
 bool kap_node_continues_replica(const struct kap_node *n);  /* the task began with the state of another member */
 bool kap_node_is_replaying(const struct kap_node *n);       /* the present message is from the input log */
-/* It is, and its input depends on points that the task has lost. So that input may differ from what the previous replica had. */
-bool kap_node_replays_incompletely(const struct kap_node *n);
-bool kap_node_is_in_query(const struct kap_node *n); /* the present message is from the response to a query */
-bool kap_node_recovers(const struct kap_node *n);    /* it is, or another replica may have had it before a reload */
+bool kap_node_is_in_query(const struct kap_node *n);        /* the present message is from the response to a query */
+bool kap_node_recovers(const struct kap_node *n); /* it is, or another replica may have had it before a reload */
 /* While the node is loaded: the task will get all its input since that time, and timers that are set to the past will fire
  * between the same points as they would have. */
 bool kap_node_gets_input_since(const struct kap_node *n, int64_t time_ns);

@@ -41,7 +41,7 @@ static int64_t from_parents(const struct kap_graph_node *node, const int64_t *re
 }
 
 struct functions {
-    bool has_sigma, has_state;
+    bool has_sigma, has_state, reads_outside;
 };
 
 static void find_functions(void *functions, const struct kap_expr *e)
@@ -52,6 +52,7 @@ static void find_functions(void *functions, const struct kap_expr *e)
     const struct kap_lambda_fn *fn = e->kind == KAP_EXPR_CALL ? kap_lambda_fn_find(e->name) : NULL;
     found->has_sigma |= fn && kap_str_is(e->name, "sigma");
     found->has_state |= fn && fn->flags & KAP_FN_STATE;
+    found->reads_outside |= fn && (fn->flags & (KAP_FN_STATE | KAP_FN_IMPURE)) == KAP_FN_IMPURE;
     find_functions(found, e->left);
     find_functions(found, e->right);
     for (size_t i = 0; i < e->nargs; i++)
@@ -128,19 +129,20 @@ struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval
     return reach_of(g, interval_ns, true, NULL);
 }
 
-int64_t *kap_reach_by_node(struct kap_graph *g, int64_t interval_ns)
+bool kap_graph_is_replayable(struct kap_graph *g)
 {
-    struct kap_graph_reach all = { 0 };
+    struct functions found = { 0 };
     kap_plan_make(g);
-    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
-    int64_t *reaches = KAP_ARRAY(int64_t, g->n + 1);
-    for (size_t i = 0; i < 2 * g->n; i++) {
-        const struct kap_graph_node *node = sorted[i % g->n];
-        add_node(node, interval_ns, true, NULL, reaches, &all);
-        if (node->type->run && (own_reach(node).unlimited || lasting_functions(node).has_state))
-            reaches[node->index] = INT64_MAX;
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_graph_node *node = g->nodes[i];
+        const struct kap_node_run *run = node->type->run;
+        if (!run || kap_plan(node)->waits || strcmp(node->type->kind, "sideload") == 0 ||
+            !(run->on_past == KAP_PAST_RUNS || run->recovers || run->is_idempotent))
+            return false;
+        if (run->expressions)
+            run->expressions(node, find_functions, &found);
     }
-    return reaches;
+    return g->type == KAP_TASK_STREAM && !found.reads_outside;
 }
 
 bool kap_graph_depends_on_past(const struct kap_graph *g)

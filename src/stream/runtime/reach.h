@@ -21,8 +21,8 @@ struct kap_graph_reach kap_graph_reach(struct kap_graph *g, int64_t interval_ns)
 struct kap_graph_reach kap_graph_reach_lost(struct kap_graph *g, int64_t interval_ns, const bool *kept);
 /* The same for a run in which all nodes work, as in a backtest: also those below alert and stats nodes. */
 struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval_ns);
-/* By the index of each node, how much of the past it needs for exact results; INT64_MAX: all of it. The caller frees the array. */
-int64_t *kap_reach_by_node(struct kap_graph *g, int64_t interval_ns);
+/* Whether a replay of its points restores all state of a task. It does not if nodes depend on the clock, on files or on other processes. */
+bool kap_graph_is_replayable(struct kap_graph *g);
 /* Whether the results for a point or a batch depend on earlier ones. */
 bool kap_graph_depends_on_past(const struct kap_graph *g);
 

@@ -117,8 +117,7 @@ struct kap_shard {
     struct {                 /* in a recovery; of the first */
         int64_t position_ns; /* of the present point */
         bool is_entry_time;  /* that is the time of its entry too; else the time may be earlier */
-        int64_t *reach_ns;   /* see kap_reach_by_node(); NULL: the task lacks no points after its checkpoint */
-        int64_t since_ns;    /* the position from which these times count */
+        bool has_gap;        /* its results may differ from those before the crash, as it lacks points */
     } replay;
     int64_t complete_after_ns; /* see kap_node_gets_input_since(); 0: there is no such time */
     int64_t queried_ns;        /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */

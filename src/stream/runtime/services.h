@@ -31,7 +31,6 @@ struct kap_request_origin {
     struct kap_str task;
     struct kap_str name; /* of the node, series and time that the request is for */
     uint64_t caller;     /* see base/once.h */
-    bool may_differ;     /* The task has lost state, so another replica may have made this request with another body. */
 };
 
 /* Points for InfluxDB, as lines. */

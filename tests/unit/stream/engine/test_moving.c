@@ -3,6 +3,9 @@
 #include "test.h"
 
 #include "base/mem.h"
+#include "base/problems.h"
+#include "inputs/log/feed.h"
+#include "storage/dir.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/held_input.h"
 #include "stream/engine/ordered.h"
@@ -84,7 +87,9 @@ static struct kap_engine *make(void)
     static const struct kap_services services = { .clock = &kap_clock_system };
     struct kap_engine *e;
     struct kap_error err;
-    OK(kap_engine_new(&(struct kap_engine_options){ .workers = 2, .services = &services }, &e, &err), &err);
+    OK(kap_engine_new(&(struct kap_engine_options){ .workers = 2, .limits.held_bytes = 400, .services = &services }, &e,
+                      &err),
+       &err);
     return e;
 }
 
@@ -138,9 +143,9 @@ static void apply(struct kap_engine *e, int64_t position_ns, const char *rp, con
     kap_engine_apply(e, in, &(struct kap_entry_time){ position_ns, kap_clock_wall(&kap_clock_system) });
 }
 
-static bool is_complete(struct kap_hold *hold, uint32_t since, int64_t after_ns)
+static bool is_complete(struct kap_hold *hold, int64_t after_ns)
 {
-    return kap_hold_complete(&(struct kap_held){ .hold = hold, .since = since, .after_ns = after_ns });
+    return kap_hold_complete(&(struct kap_held){ .hold = hold, .after_ns = after_ns });
 }
 
 /* Of the entries that were held a task gets those after the position of the state that it starts with. */
@@ -151,10 +156,9 @@ TEST(test_a_task_goes_on_elsewhere)
     struct kap_entry_time at;
     struct kap_engine *from = make_member(), *to = make_member();
     start(from, "t", KAP_STR(""), (struct kap_held){ 0 });
-    struct kap_hold *hold = kap_engine_hold(to, db_rp, 1, 100000);
+    struct kap_hold *hold = kap_engine_hold(to, db_rp, 1);
     apply(from, 10, "rp", "cpu,host=a v=1 1\n");
     apply(to, 10, "rp", "cpu,host=a v=1 1\n");
-    const uint32_t since = kap_hold_mark(hold);
     apply(from, 20, "rp", "cpu,host=a v=1,w=2i 2\ncpu,host=a v=1 3\n");
     apply(to, 20, "rp", "cpu,host=a v=1,w=2i 2\ncpu,host=a v=1 3\n");
     FAILS(kap_engine_take(from, KAP_STR("u"), &state, &at, NULL, &err), &err, "task u is not executing");
@@ -162,8 +166,8 @@ TEST(test_a_task_goes_on_elsewhere)
     assert_int_equal(at.position_ns, 20);
     apply(to, 21, "rp", "cpu,host=a v=1,s=\"a b\\\"c\" 4\nmem v=1 5\nmem v=1 5\n");
     apply(to, 30, "other", "cpu,host=a v=1 6\n");
-    assert_true(is_complete(hold, since, at.position_ns));
-    start(to, "t", kap_buf_str(&state), (struct kap_held){ .hold = hold, .since = since, .after_ns = at.position_ns });
+    assert_true(is_complete(hold, at.position_ns));
+    start(to, "t", kap_buf_str(&state), (struct kap_held){ .hold = hold, .after_ns = at.position_ns });
     kap_hold_free(hold);
 
     apply(to, 40, "rp", "cpu,host=a v=1 7\n");
@@ -179,32 +183,128 @@ TEST(test_a_task_goes_on_elsewhere)
 TEST(test_a_hold_may_drop_entries_that_the_state_has)
 {
     struct kap_engine *e = make();
-    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1, 400);
-    const uint32_t since = kap_hold_mark(hold);
+    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1);
     for (int i = 1; i <= 20; i++)
         apply(e, i, "rp", "cpu,host=a v=1 11\n");
-    assert_false(is_complete(hold, since, 1));
-    assert_true(is_complete(hold, since, 19));
+    assert_false(is_complete(hold, 1));
+    assert_true(is_complete(hold, 19));
     kap_hold_free(hold);
     kap_engine_free(e);
 }
 
-/* The newest are kept: what came after a mark is complete again once older ones have made room. */
+/* The newest are kept: a later hold is complete once older ones have made room. */
 TEST(test_a_hold_has_a_limit)
 {
     struct kap_engine *e = make();
-    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1, 400);
-    const uint32_t first = kap_hold_mark(hold);
+    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1);
     put(e, "rp", "cpu,host=a v=1 11\n");
-    assert_true(is_complete(hold, first, 0));
+    assert_true(is_complete(hold, 0));
     for (int i = 0; i < 10; i++)
         put(e, "rp", "cpu,host=a v=1 11\n");
-    assert_false(is_complete(hold, first, 0));
-    const uint32_t second = kap_hold_mark(hold);
+    assert_false(is_complete(hold, 0));
+    struct kap_hold *later = kap_engine_hold(e, db_rp, 1);
     put(e, "rp", "cpu,host=a v=1 11\n");
-    assert_true(is_complete(hold, second, 0));
+    assert_true(is_complete(later, 0));
+    kap_hold_free(later);
     kap_hold_free(hold);
     kap_engine_free(e);
+}
+
+TEST(memory_holds_only_the_selected_measurements)
+{
+    struct kap_engine *e = make();
+    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1);
+    kap_hold_select(hold, &(struct kap_held_measurement){ db_rp->db, db_rp->rp, KAP_STR("cpu") }, 1);
+    put(e, "rp", "mem v=1 2\ncpu v=1 1\n");
+    for (int i = 0; i < 100; i++)
+        put(e, "rp", "mem v=1 2\n");
+    assert_true(is_complete(hold, 0));
+    start(e, "t", KAP_STR(""), (struct kap_held){ .hold = hold });
+    kap_hold_free(hold);
+    assert_int_equal(bag_of(e, "t").seen[1], 1);
+    kap_engine_free(e);
+}
+
+static struct kap_input_log *attach_log(struct kap_engine *e, uint64_t most_bytes)
+{
+    struct kap_input_log *log;
+    struct kap_error err;
+    kap_problems_reset(&kap_clock_system);
+    OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, most_bytes, 0, &kap_clock_system }, &log, &err),
+       &err);
+    kap_input_log_attach(log, e);
+    return log;
+}
+
+static void put_wide_point(struct kap_engine *e, int time_ns)
+{
+    KAP_AUTO_BUF struct kap_buf line = { 0 };
+    kap_buf_adds(&line, "cpu s=\"");
+    for (uint64_t i = 0, bits = (uint64_t)time_ns; i < 200; i++) { /* text that compression does not remove */
+        bits = kap_str_hash(kap_strn((const char *)&bits, sizeof bits));
+        kap_buf_addf(&line, "%llx", (unsigned long long)bits);
+    }
+    kap_buf_addf(&line, "\" %d", time_ns);
+    put(e, "rp", line.p);
+}
+
+/* The points fill several segments, and none of them would fit into the memory for held points. */
+TEST_WITH(tasks_that_start_while_points_arrive_get_each_point_once_from_the_log, make_test_dir, drop_test_dir)
+{
+    enum { REPLAYED = 1000, STEP = 100 };
+    struct kap_engine *e = make();
+    struct kap_input_log *log = attach_log(e, 64 << 20);
+    char id[16];
+    for (int i = 0; i < REPLAYED; i++)
+        put_wide_point(e, i);
+    struct kap_recovery *recovery = kap_input_log_plan_restart(log, KAP_MINUTE, false);
+    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1);
+    for (int i = REPLAYED; i < TIMES; i++) {
+        snprintf(id, sizeof id, "t%d", i);
+        if (i % STEP == 0)
+            start(e, id, KAP_STR(""),
+                  (struct kap_held){ .hold = hold, .recovery = i / STEP % 2 ? recovery : NULL, .position_ns = 1 });
+        put_wide_point(e, i);
+    }
+    kap_hold_free(hold);
+    kap_recovery_unref(recovery);
+    for (int i = REPLAYED; i < TIMES; i += STEP) {
+        snprintf(id, sizeof id, "t%d", i);
+        const struct bag bag = bag_of(e, id);
+        for (int k = 0; k < TIMES; k++)
+            assert_int_equal(bag.seen[k], k >= REPLAYED || i / STEP % 2);
+    }
+    assert_true(kap_input_log_stats(log).segments > 2);
+    assert_false(kap_problem_is_open(KAP_PROBLEM_TASKS_LACK_POINTS, KAP_STR("")));
+    kap_engine_free(e);
+    kap_input_log_close(log);
+}
+
+static bool replay_reports_gap(struct kap_engine *e, struct kap_input_log *log, int64_t position_ns)
+{
+    kap_problems_reset(&kap_clock_system);
+    kap_input_log_flush(log);
+    struct kap_recovery *recovery = kap_input_log_plan_restart(log, KAP_MINUTE, false);
+    start(e, "t", KAP_STR(""), (struct kap_held){ .recovery = recovery, .position_ns = position_ns });
+    kap_recovery_unref(recovery);
+    assert_int_equal(kap_engine_stop(e, KAP_STR("t"), false, NULL), KAP_OK);
+    return kap_problem_is_open(KAP_PROBLEM_TASKS_LACK_POINTS, KAP_STR(""));
+}
+
+TEST_WITH(a_replay_reports_points_that_were_deleted_or_left_out, make_test_dir, drop_test_dir)
+{
+    struct kap_engine *e = make();
+    struct kap_input_log *log = attach_log(e, 1 << 20);
+    for (int i = 0; i < 1000; i++)
+        put_wide_point(e, i);
+    const int64_t position_ns = kap_engine_position(e);
+    put_wide_point(e, 1000);
+    assert_true(replay_reports_gap(e, log, 1));
+    assert_false(replay_reports_gap(e, log, position_ns));
+    kap_input_log_leave_out(log, 1);
+    assert_true(replay_reports_gap(e, log, position_ns));
+    kap_engine_free(e);
+    kap_input_log_close(log);
 }
 
 static bool is_accepted(struct kap_engine *e, int time_ns)
@@ -227,11 +327,11 @@ TEST(test_input_waits_while_a_task_is_replaced)
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_engine *e = make();
-    assert_null(kap_engine_hold_after(e, KAP_STR("t"), db_rp, 1, 1000));
+    assert_null(kap_engine_hold_after(e, KAP_STR("t"), db_rp, 1));
     start(e, "other", KAP_STR(""), (struct kap_held){ 0 });
     start(e, "t", KAP_STR(""), (struct kap_held){ 0 });
     OK(kap_engine_stop(e, KAP_STR("other"), false, &err), &err); /* The task's worker is not the first idle one. */
-    struct kap_hold *hold = kap_engine_hold_after(e, KAP_STR("t"), db_rp, 1, 1000);
+    struct kap_hold *hold = kap_engine_hold_after(e, KAP_STR("t"), db_rp, 1);
     int n = 0;
     while (n < 100)
         assert_true(is_accepted(e, n++));
@@ -239,10 +339,11 @@ TEST(test_input_waits_while_a_task_is_replaced)
     while (n < 200 && is_accepted(e, n))
         n++;
     assert_in_range(n, 101, 199);
-    assert_true(is_complete(hold, 1, 0));
-    start(e, "t", kap_buf_str(&state), (struct kap_held){ .hold = hold, .since = 1 });
+    assert_true(is_complete(hold, 0));
+    start(e, "t", kap_buf_str(&state), (struct kap_held){ .hold = hold });
     kap_hold_release_brake(hold);
     kap_hold_free(hold);
+    assert_true(kap_engine_await_task(e, KAP_STR("t"), INT64_MAX));
     assert_true(is_accepted(e, n++));
     const struct bag bag = bag_of(e, "t");
     for (int i = 0; i < TIMES; i++)

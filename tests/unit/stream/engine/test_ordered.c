@@ -2,7 +2,9 @@
 #include "stream/nodes/script.h"
 
 #include "base/duration.h"
+#include "inputs/log/feed.h"
 #include "seeded.h"
+#include "storage/dir.h"
 #include "stream/engine/explain.h"
 #include "stream/engine/held_input.h"
 #include "stream/engine/ordered.h"
@@ -10,6 +12,7 @@
 #include "stream/runtime/point_set.h"
 
 #include <stdatomic.h>
+#include <sys/stat.h>
 
 #define START_NS (480000 * KAP_HOUR) /* by the clock of the cluster */
 #define BOOTED_NS KAP_HOUR
@@ -21,6 +24,7 @@ struct member {
     int64_t wrong_ns;          /* how far its wall clock is ahead of the cluster's */
     _Atomic int asked;         /* for ticks */
     struct kap_engine *engine;
+    struct kap_input_log *log; /* NULL: it has none */
     struct kap_buf out;
 };
 
@@ -114,9 +118,20 @@ static struct member *member_new(unsigned workers, int64_t wrong_ns)
     return m;
 }
 
+/* One member at a time has a log. */
+static void attach_log(struct member *m)
+{
+    struct kap_error err;
+    OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, 1 << 30, 0, &m->clock }, &m->log, &err), &err);
+    kap_input_log_attach(m->log, m->engine);
+}
+
 static void member_free(struct member *m)
 {
     kap_engine_free(m->engine);
+    kap_input_log_close(m->log);
+    if (m->log)
+        assert_int_equal(remove_tree(test_dir) | mkdir(test_dir, 0700), 0);
     kap_buf_done(&m->out);
     kap_free(m);
 }
@@ -344,8 +359,9 @@ static void check_transfer(struct kap_random *r)
         struct kap_entry_time at;
         struct kap_error err;
         struct member *first = member_with(scripts[s], 1, 0), *second = member_new(2, -7 * KAP_S);
-        struct kap_hold *hold = kap_engine_hold(second->engine, &db_rp, 1, 1 << 20);
-        const uint32_t since = kap_hold_mark(hold);
+        if (kap_random_below(r, 2))
+            attach_log(second);
+        struct kap_hold *hold = kap_engine_hold(second->engine, &db_rp, 1);
         apply_to_both(first, second, entries, taken);
         pass_until(first, taken[-1].ms + (int64_t)kap_random_below(r, 1500)); /* Its timers may be overdue. */
         OK(kap_engine_take(first->engine, KAP_STR("t"), &state, &at, NULL, &err), &err);
@@ -354,7 +370,7 @@ static void check_transfer(struct kap_random *r)
         start(second, scripts[s],
               (struct kap_task_options){ .snapshot = kap_buf_str(&state),
                                          .replica_ns = at.clock_ns,
-                                         .held = { .hold = hold, .since = since, .after_ns = at.position_ns } });
+                                         .held = { .hold = hold, .after_ns = at.position_ns } });
         kap_hold_free(hold);
         apply_to_both(first, second, started, entries + ENTRIES);
         apply(first, last_ms, NULL);
@@ -374,37 +390,66 @@ TEST(a_task_with_the_state_of_another_member_has_its_output)
 TEST(a_task_that_begins_alone_gets_the_missed_entries_that_were_held)
 {
     struct member *m = member_new(1, 0);
-    struct kap_hold *hold = kap_engine_hold(m->engine, &db_rp, 1, 1 << 20);
-    const uint32_t since = kap_hold_mark(hold);
+    attach_log(m);
+    struct kap_hold *hold = kap_engine_hold(m->engine, &db_rp, 1);
     apply(m, 200, "m own=1");
     const int64_t held_ns = kap_engine_position(m->engine);
     apply(m, 100, "m missed=1");
-    start(m, FROM "|gather()",
-          (struct kap_task_options){ .held = { .hold = hold, .since = since, .after_ns = held_ns } });
+    start(m, FROM "|gather()", (struct kap_task_options){ .held = { .hold = hold, .after_ns = held_ns } });
     expect(m, "100: m missed=1 100\n");
     kap_hold_free(hold);
     member_free(m);
 }
 
-/* ---- tasks whose member has failed ---- */
-
-static struct kap_recovery *recovery_of(struct member *m, const struct entry *from, const struct entry *end)
+TEST(a_task_that_has_waited_long_reports_each_interval)
 {
-    struct kap_recovery *r = kap_recovery_new(m->engine);
-    struct kap_line_parser *parser = kap_line_parser_new();
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    struct kap_entry_time at;
     struct kap_error err;
-    for (; from < end; from++) {
-        struct kap_line_batch b = { 0 };
-        OK(kap_line_parse(parser, kap_recovery_cache(r), kap_recovery_source(r, db_rp.db, db_rp.rp),
-                          kap_str(from->lines), &(struct kap_line_options){ .unit_ns = 1 }, &b, &err),
-           &err);
-        kap_recovery_add(r, START_NS + from->ms * KAP_MS, &b);
+    struct member *first = member_with(STATS, 1, 0), *second = member_new(1, 0);
+    attach_log(second);
+    struct kap_hold *hold = kap_engine_hold(second->engine, &db_rp, 1);
+    OK(kap_engine_take(first->engine, KAP_STR("t"), &state, &at, NULL, &err), &err);
+    for (int s = 1; s <= 60; s++) {
+        apply(first, s * 1000, s % 25 == 1 ? "m v=1" : NULL);
+        apply(second, s * 1000, s % 25 == 1 ? "m v=1" : NULL);
     }
-    kap_line_parser_free(parser);
-    kap_recovery_set_moved(r);
-    (void)kap_recovery_finish(r, 0);
-    return r;
+    start(second, STATS,
+          (struct kap_task_options){ .snapshot = kap_buf_str(&state), .replica_ns = at.clock_ns, .held.hold = hold });
+    kap_hold_free(hold);
+    expect_as(second, first);
+    member_free(first);
+    member_free(second);
 }
+
+TEST(a_position_that_is_ahead_of_the_time_fires_no_timer_in_a_replay)
+{
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    struct kap_error err;
+    struct kap_input *in;
+    struct kap_held held = { .complete_after_ns = START_NS + 2 * KAP_HOUR };
+    size_t n;
+    struct member *m = member_with(STATS, 1, 0);
+    attach_log(m);
+    apply(m, 100, "m v=1");
+    OK(kap_engine_stop_saving(m->engine, KAP_STR("t"), &state, &held.position_ns, &err), &err);
+    OK(kap_engine_parse(m->engine,
+                        &(struct kap_write){ db_rp.db, db_rp.rp, .body = KAP_STR("m v=2"), .is_ordered = true }, &in,
+                        &n, &err),
+       &err);
+    kap_engine_apply(m->engine, in, &(struct kap_entry_time){ held.complete_after_ns, START_NS + 100 * KAP_MS });
+    held.hold = kap_engine_hold(m->engine, &db_rp, 1);
+    held.recovery = kap_input_log_plan_restart(m->log, KAP_MINUTE, false);
+    start(m, STATS, (struct kap_task_options){ .snapshot = kap_buf_str(&state), .held = held });
+    kap_hold_free(held.hold);
+    kap_recovery_unref(held.recovery);
+    expect(m, "");
+    apply(m, 1000, NULL);
+    expect(m, "1000: stats emitted=2i 1000\n");
+    member_free(m);
+}
+
+/* ---- tasks whose member has failed ---- */
 
 enum lack { LACKS_NOTHING, HAS_GAP, WAS_FILLED, READS_STATISTICS };
 
@@ -419,13 +464,13 @@ static bool moves_unchanged(struct kap_random *r, const char *script, enum lack 
     const struct entry *saved = entries + 5 + kap_random_below(r, 5), *held = saved + 20,
                        *started = held + kap_random_below(r, 5);
     struct member *first = member_with(script, 1, 0), *second = member_new(2, -7 * KAP_S);
+    attach_log(second);
     apply_to_both(first, second, entries, saved);
     OK(kap_engine_take(first->engine, KAP_STR("t"), &state, NULL, &position_ns, &err), &err);
     kap_buf_reset(&first->out);
     apply_to_both(first, second, saved, held);
-    struct kap_hold *hold = kap_engine_hold(second->engine, &db_rp, 1, 1 << 20);
-    const uint32_t since = kap_hold_mark(hold);
-    struct kap_recovery *recovery = recovery_of(second, entries, held);
+    struct kap_hold *hold = kap_engine_hold(second->engine, &db_rp, 1);
+    struct kap_recovery *recovery = kap_input_log_plan_takeover(second->log, 0, kap_hold_position(hold));
     struct kap_point_set *read = lack == WAS_FILLED ? kap_point_set_new() : NULL;
     if (lack == READS_STATISTICS)
         kap_engine_expect_statistics(second->engine, db_rp.db, db_rp.rp);
@@ -433,7 +478,6 @@ static bool moves_unchanged(struct kap_random *r, const char *script, enum lack 
     start(second, script,
           (struct kap_task_options){ .snapshot = kap_buf_str(&state),
                                      .held = { .hold = hold,
-                                               .since = since,
                                                .read = read,
                                                .recovery = recovery,
                                                .position_ns = position_ns,
@@ -476,5 +520,5 @@ int main(void)
     for (; kap_node_types[n] && n + 2 < KAP_COUNT(all_nodes); n++)
         all_nodes[n] = kap_node_types[n];
     all_nodes[n] = &gather_type;
-    return run_all_tests(NULL, NULL);
+    return run_all_tests(make_test_dir, drop_test_dir);
 }

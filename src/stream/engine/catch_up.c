@@ -1,0 +1,480 @@
+/* A task that starts with a recovery or a hold is *behind*: its worker has it, but passes it no live input and fires none of its timers.
+ *
+ * A *pass* reads the earlier input once for all tasks that wait when it begins, and sends it to their workers in chunks. These go on
+ * with their other tasks between two chunks. When little is left to read, the workers *follow* the live input: they retain it from
+ * a position on, while the pass reads up to that position. Retained input counts as queued, so a pass ends however fast points arrive.
+ *
+ * Passes run in the background. Each queue has one at a time, so that a long replay does not delay a short one, or a reload.
+ * A pass needs memory for two chunks, the names of one segment, and 24 bytes for each series. */
+#include "stream/engine/catch_up.h"
+
+#include "base/activity.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/pool.h"
+#include "base/thread.h"
+#include "stream/runtime/point_set.h"
+
+#include <assert.h>
+
+enum { CHUNK_ENTRIES = 256, CHUNK_POINTS = 8192, CHUNK_BYTES = 4 << 20, REUSED_BATCH_BYTES = 64 << 10 };
+
+struct place { /* of a point */
+    int64_t position_ns;
+    uint64_t index; /* among the points that are read at this position */
+};
+
+struct series_order {
+    int64_t time_ns;           /* of the latest point */
+    struct place stepped_back; /* the last point that is dated before the previous one; zeros: there is none */
+};
+
+struct chunk {
+    struct kap_past_entry v[CHUNK_ENTRIES];
+    size_t n, points;
+    int64_t gap_ns;  /* see struct kap_past_entry */
+    int64_t lost_ns; /* entries up to this position were gone before the pass could read them; 0: none were */
+};
+
+struct kap_feeder { /* the share of one worker in a pass */
+    struct kap_msg msg;
+    void (*step)(struct kap_feeder *f);
+    struct pass *pass;
+    struct kap_worker *worker;
+    struct kap_behind *tasks;
+    struct kap_index *index; /* of their keys */
+    struct place place;
+    uint64_t points; /* that it has looked at */
+    struct kap_feeder *next_following;
+    struct kap_input **retained;
+    size_t nretained, retained_cap;
+};
+
+struct pass {
+    struct kap_engine *engine;
+    struct kap_map *measurements;
+    int64_t position_ns, replay_until_ns; /* up to which it has read; the latest one of its tasks */
+    struct kap_past_input *input;         /* NULL: there was nothing to read yet */
+    uint64_t points;
+    struct series_order *series; /* by ID */
+    size_t nseries;
+    struct chunk chunks[2];
+    const struct chunk *fed; /* the one that the workers have */
+    sem_t stepped;
+    unsigned nstepping;
+    struct kap_feeder feeders[KAP_WORKERS_MAX];
+};
+
+static void advance_place(struct place *p, int64_t position_ns)
+{
+    *p = (struct place){ position_ns, p->position_ns == position_ns ? p->index + 1 : 0 };
+}
+
+/* ---- on the workers ---- */
+
+static void add_tasks(struct kap_feeder *f)
+{
+    f->index = kap_index_new();
+    for (struct kap_behind *b = f->tasks; b; b = b->next) {
+        struct kap_task *t = b->task;
+        b->keys = KAP_ARRAY(struct kap_branch, t->nbranches + 1);
+        for (size_t i = 0; i < t->nbranches; i++) {
+            b->keys[i] = *t->branches[i];
+            if (t->is_counted)
+                b->keys[i].key.tag = NULL;
+            kap_index_add(f->index, &b->keys[i]);
+        }
+        t->behind = b;
+        if (t->shard)
+            kap_behind_begin(b);
+    }
+}
+
+static bool is_overtaken(const struct kap_feeder *f, uint32_t series_id)
+{
+    if (series_id >= f->pass->nseries)
+        return false;
+    const struct place back = f->pass->series[series_id].stepped_back;
+    return f->place.position_ns == back.position_ns ? f->place.index < back.index
+                                                    : f->place.position_ns < back.position_ns;
+}
+
+static void feed_entry(struct kap_feeder *f, const struct kap_past_entry *entry)
+{
+    for (size_t i = 0; i < entry->points.n; i++) {
+        const struct kap_line_point *p = &entry->points.points[i];
+        struct kap_branch **keys;
+        advance_place(&f->place, entry->at.position_ns);
+        f->points++;
+        for (size_t k = 0, n = kap_index_candidates(f->index, p->series, &keys); k < n; k++) {
+            struct kap_behind *b = keys[k]->task->behind;
+            if (b->last_point != f->points)
+                kap_behind_feed_point(b, entry, i, is_overtaken(f, p->series_id));
+            b->last_point = f->points;
+        }
+    }
+    kap_progress_made();
+}
+
+static void feed_chunk(struct kap_feeder *f)
+{
+    const struct chunk *c = f->pass->fed;
+    for (struct kap_behind *b = f->tasks; b && (c->gap_ns || c->lost_ns); b = b->next) {
+        if (b->is_replaying && c->gap_ns >= b->replay_after_ns && c->gap_ns <= b->replay_until_ns)
+            kap_behind_report_gap(b, "the input log has left them out, or is damaged");
+        if (c->lost_ns > (b->is_replaying ? b->replay_after_ns : b->live_after_ns))
+            kap_behind_report_gap(
+                b, "more arrived during its start than the input log could keep. Check [input] size and the disk");
+    }
+    for (size_t i = 0; i < c->n; i++)
+        feed_entry(f, &c->v[i]);
+}
+
+static void follow_input(struct kap_feeder *f)
+{
+    f->next_following = f->worker->following;
+    f->worker->following = f;
+}
+
+void kap_catch_up_retain_input(struct kap_worker *w, struct kap_input *in)
+{
+    for (struct kap_feeder *f = w->following; f; f = f->next_following) {
+        atomic_fetch_add(&in->refs, 1);
+        atomic_fetch_add(&w->queued_bytes, in->bytes);
+        KAP_GROW(f->retained, f->retained_cap, f->nretained + 1);
+        f->retained[f->nretained++] = in;
+    }
+}
+
+static void feed_retained(struct kap_feeder *f)
+{
+    struct kap_worker *w = f->worker;
+    struct kap_feeder **link = &w->following;
+    while (*link != f)
+        link = &(*link)->next_following;
+    *link = f->next_following;
+    for (size_t i = 0; i < f->nretained; i++) {
+        struct kap_input *in = f->retained[i];
+        struct kap_past_entry entry = { .at = in->at, .is_read = true, .points = in->batch };
+        assert(in->logged_ns > f->pass->position_ns);
+        entry.at.position_ns = in->logged_ns;
+        feed_entry(f, &entry);
+        atomic_fetch_sub(&w->queued_bytes, in->bytes);
+        kap_input_unref(in);
+    }
+    kap_free((void *)f->retained);
+    kap_input_wake(w->engine, w);
+}
+
+static void admit_tasks(struct kap_feeder *f)
+{
+    struct kap_worker *w = f->worker;
+    feed_retained(f);
+    kap_index_free(f->index);
+    for (struct kap_behind *b = f->tasks; b; b = b->next) {
+        struct kap_task *t = b->task;
+        kap_behind_fire_timers(b, b->sink.done ? 0 : w->at.clock_ns);
+        t->behind = NULL;
+        if (b->sink.done)
+            kap_worker_remove_task(w, t);
+        if (b->sink.done || !t->shard)
+            continue;
+        t->shard->overlaps = false;
+        t->started_ns = f->pass->position_ns;
+        kap_worker_admit_task(w, t);
+        if (b->held.read)
+            kap_already_read_begin(w, t, b->held.read);
+    }
+}
+
+static void run_step(struct kap_worker *w, struct kap_msg *m)
+{
+    struct kap_feeder *f = (struct kap_feeder *)(void *)m;
+    f->step(f);
+    sem_post(&f->pass->stepped);
+}
+
+/* ---- a pass ---- */
+
+static void await_step(struct pass *p)
+{
+    for (; p->nstepping > 0; p->nstepping--)
+        kap_sem_wait(&p->stepped);
+}
+
+static void send_step(struct pass *p, void (*step)(struct kap_feeder *f))
+{
+    assert(p->nstepping == 0);
+    for (struct kap_feeder *f = p->feeders; f < p->feeders + p->engine->nworkers; f++) {
+        if (!f->tasks)
+            continue;
+        f->msg.run = run_step;
+        f->step = step;
+        p->nstepping++;
+        kap_worker_send(f->worker, &f->msg);
+    }
+}
+
+static void note_order(struct pass *p, const struct kap_line_point *point, struct place place)
+{
+    size_t known = p->nseries;
+    KAP_GROW(p->series, p->nseries, (size_t)point->series_id + 1);
+    for (; known < p->nseries; known++)
+        p->series[known] = (struct series_order){ .time_ns = INT64_MIN };
+    struct series_order *s = &p->series[point->series_id];
+    if (point->time_ns < s->time_ns)
+        s->stepped_back = place;
+    s->time_ns = point->time_ns;
+}
+
+/* See alert_replay_event(): the times of the points before a late one do not show whether their events were sent. */
+static void find_steps_back(struct pass *p)
+{
+    struct kap_past_input *in = kap_past_input_open(p->engine, p->measurements, p->position_ns);
+    struct kap_past_entry entry = { 0 };
+    struct place place = { 0 };
+    while (kap_past_input_read(in, p->replay_until_ns, &entry)) {
+        for (size_t i = 0; i < entry.points.n; i++) {
+            advance_place(&place, entry.at.position_ns);
+            note_order(p, &entry.points.points[i], place);
+        }
+    }
+    kap_line_batch_done(&entry.points);
+    kap_past_input_close(in);
+}
+
+/* False: no entries are left up to that position. */
+static bool read_chunk(struct pass *p, int64_t until_ns, struct chunk *c)
+{
+    bool has_more = true;
+    for (size_t i = 0; i < c->n; i++)
+        if (kap_line_batch_bytes(&c->v[i].points) > REUSED_BATCH_BYTES)
+            kap_line_batch_done(&c->v[i].points);
+    c->n = c->points = 0;
+    for (size_t bytes = 0; c->n < CHUNK_ENTRIES && c->points < CHUNK_POINTS && bytes < CHUNK_BYTES; c->n++) {
+        struct kap_past_entry *entry = &c->v[c->n];
+        has_more = kap_past_input_read(p->input, until_ns, entry);
+        c->gap_ns = entry->gap_ns;
+        if (!has_more)
+            break;
+        c->points += entry->points.n;
+        bytes += kap_line_batch_used(&entry->points);
+    }
+    const int64_t lost_ns = kap_held_lost_position(p->engine);
+    c->lost_ns = lost_ns > p->position_ns ? lost_ns : 0;
+    p->position_ns = has_more ? c->v[c->n - 1].at.position_ns : until_ns;
+    return has_more;
+}
+
+static bool has_held_input(const struct pass *p)
+{
+    for (unsigned i = 0; i < p->engine->nworkers; i++)
+        for (const struct kap_behind *b = p->feeders[i].tasks; b; b = b->next)
+            if (kap_hold_has_input(b->held.hold))
+                return true;
+    return false;
+}
+
+/* Returns the number of points, when the workers have processed them. */
+static uint64_t feed_until(struct pass *p, int64_t until_ns)
+{
+    const uint64_t before = p->points;
+    if (!p->input && has_held_input(p))
+        p->input = kap_past_input_open(p->engine, p->measurements, p->position_ns);
+    for (bool has_more = p->input != NULL; has_more;) {
+        struct chunk *c = &p->chunks[p->fed == p->chunks];
+        has_more = read_chunk(p, until_ns, c);
+        p->points += c->points;
+        await_step(p);
+        p->fed = c;
+        send_step(p, feed_chunk);
+    }
+    await_step(p);
+    p->position_ns = until_ns;
+    return p->points - before;
+}
+
+static void feed_tasks(struct pass *p)
+{
+    struct kap_engine *e = p->engine;
+    send_step(p, add_tasks);
+    if (p->replay_until_ns) {
+        p->input = kap_past_input_open(e, p->measurements, p->position_ns); /* It keeps the IDs of the series. */
+        find_steps_back(p);
+        const uint64_t points = feed_until(p, p->replay_until_ns);
+        kap_log(KAP_LOG_INFO, "input_log", "read the input log", kap_kv_i("points", (int64_t)points));
+    }
+    for (uint64_t before = UINT64_MAX, points;
+         (points = feed_until(p, kap_engine_position(e))) > CHUNK_POINTS && points < before;)
+        before = points;
+    kap_lock(&e->order_lock);
+    const int64_t followed_ns = e->logged_ns;
+    send_step(p, follow_input);
+    kap_unlock(&e->order_lock);
+    (void)feed_until(p, followed_ns);
+    send_step(p, admit_tasks);
+    await_step(p);
+}
+
+static void add_to_pass(struct pass *p, struct kap_behind *b)
+{
+    struct kap_feeder *f = &p->feeders[b->task->worker->number];
+    f->pass = p;
+    f->worker = b->task->worker;
+    b->next = f->tasks;
+    f->tasks = b;
+    kap_measurements_add(p->measurements, b->held.hold, 1);
+    p->position_ns = KAP_MIN(p->position_ns, b->live_after_ns);
+    if (b->replay_after_ns >= b->replay_until_ns)
+        return;
+    p->position_ns = KAP_MIN(p->position_ns, b->replay_after_ns);
+    p->replay_until_ns = KAP_MAX(p->replay_until_ns, b->replay_until_ns);
+}
+
+/* Other threads may stop and free the task afterwards. */
+static void release_task(struct kap_engine *e, struct kap_behind *b)
+{
+    kap_hold_free(b->held.hold);
+    kap_recovery_unref(b->held.recovery);
+    kap_point_set_unref(b->held.read);
+    if (b->sink.done) {
+        kap_task_end_recovery(b->task, &b->sink, KAP_MAX(b->held.position_ns, b->replay_until_ns));
+    } else {
+        kap_lock(&e->tasks_lock);
+        b->task->is_behind = false;
+        pthread_cond_broadcast(&e->tasks_changed);
+        kap_unlock(&e->tasks_lock);
+    }
+    kap_free(b->keys);
+    kap_free(b);
+}
+
+static void run_pass(struct kap_engine *e, struct kap_behind *tasks)
+{
+    KAP_AUTO_FREE struct pass *p = KAP_NEW(struct pass);
+    p->engine = e;
+    p->measurements = kap_map_new();
+    p->position_ns = INT64_MAX;
+    sem_init(&p->stepped, 0, 0);
+    for (struct kap_behind *b = tasks, *next; b; b = next) {
+        next = b->next;
+        add_to_pass(p, b);
+    }
+    feed_tasks(p);
+    for (size_t i = 0; i < KAP_COUNT(p->chunks); i++)
+        for (size_t k = 0; k < CHUNK_ENTRIES; k++)
+            kap_line_batch_done(&p->chunks[i].v[k].points);
+    kap_past_input_close(p->input);
+    for (unsigned i = 0; i < e->nworkers; i++) {
+        for (struct kap_behind *b = p->feeders[i].tasks, *next; b; b = next) {
+            next = b->next;
+            release_task(e, b);
+        }
+    }
+    kap_free(p->series);
+    kap_map_free(p->measurements);
+    sem_destroy(&p->stepped);
+}
+
+/* ---- the queues ---- */
+
+static void run_passes(void *queue)
+{
+    struct kap_catch_up_queue *q = queue;
+    struct kap_engine *e = q->engine;
+    kap_lock(&e->tasks_lock);
+    while (q->waiting) {
+        struct kap_behind *tasks = KAP_STEAL(q->waiting);
+        kap_unlock(&e->tasks_lock);
+        run_pass(e, tasks);
+        kap_lock(&e->tasks_lock);
+    }
+    q->engine = NULL;
+    pthread_cond_broadcast(&e->tasks_changed);
+    kap_unlock(&e->tasks_lock);
+}
+
+static enum kap_catch_up_kind choose_queue(const struct kap_behind *b)
+{
+    if (b->replay_after_ns >= b->replay_until_ns)
+        return KAP_CATCH_UP_HELD;
+    return b->replay_after_ns >= kap_recovery_span(b->held.recovery)->recent_ns ? KAP_CATCH_UP_RECENT
+                                                                                : KAP_CATCH_UP_LONG;
+}
+
+void kap_catch_up_begin(struct kap_task *t, const struct kap_held *held, const struct kap_recovery_sink *sink)
+{
+    struct kap_engine *e = t->worker->engine;
+    struct kap_behind *b = KAP_NEW(struct kap_behind);
+    *b = (struct kap_behind){ .task = t, .held = *held, .started_ns = kap_engine_now(e) };
+    b->held.hold = kap_hold_for_task(e, t, held->hold ? held->hold->position_ns : KAP_HOLD_NOW);
+    b->held.recovery = kap_recovery_ref(held->recovery);
+    b->held.read = held->read ? kap_point_set_ref(held->read) : NULL;
+    b->live_after_ns = sink ? INT64_MAX : KAP_MAX(b->held.hold->position_ns, held->after_ns);
+    if (sink)
+        b->sink = *sink;
+    kap_behind_plan_replay(b);
+    struct kap_catch_up_queue *q = &e->catch_up[choose_queue(b)];
+    kap_lock(&e->tasks_lock);
+    const bool is_idle = !q->engine;
+    if (is_idle)
+        q->engine = e;
+    b->next = q->waiting;
+    q->waiting = b;
+    if (!sink) {
+        t->state = KAP_TASK_RUNNING;
+        t->opening = false;
+    }
+    t->is_behind = true;
+    t->is_reloaded = kap_hold_is_of_reload(held->hold);
+    pthread_cond_broadcast(&e->tasks_changed);
+    kap_unlock(&e->tasks_lock);
+    if (is_idle && !kap_run_in_background("catch-up", run_passes, q))
+        run_passes(q);
+}
+
+/* Under the lock of the tasks. `id` NULL: any task. */
+static bool is_behind(const struct kap_engine *e, const struct kap_str *id)
+{
+    const struct kap_task *t = id ? kap_map_get(e->tasks, *id) : NULL;
+    for (size_t i = 0; !id && i < KAP_COUNT(e->catch_up); i++)
+        if (e->catch_up[i].engine)
+            return true;
+    return t && t->is_behind;
+}
+
+static bool await_caught_up(struct kap_engine *e, const struct kap_str *id, int64_t limit_ns)
+{
+    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
+    kap_lock(&e->tasks_lock);
+    for (int64_t left_ns = limit_ns; left_ns > 0 && is_behind(e, id);) {
+        (void)kap_cond_wait_for(&e->tasks_changed, &e->tasks_lock, KAP_MIN(left_ns, KAP_HOUR));
+        left_ns = limit_ns - (kap_clock_mono(&kap_clock_system) - began_ns);
+    }
+    const bool has_caught_up = !is_behind(e, id);
+    kap_unlock(&e->tasks_lock);
+    return has_caught_up;
+}
+
+bool kap_engine_await_task(struct kap_engine *e, struct kap_str id, int64_t limit_ns)
+{
+    return await_caught_up(e, &id, limit_ns);
+}
+
+bool kap_engine_await_tasks(struct kap_engine *e, int64_t limit_ns)
+{
+    return await_caught_up(e, NULL, limit_ns);
+}
+
+bool kap_engine_is_restoring(struct kap_engine *e)
+{
+    bool is_restoring = false;
+    void *task;
+    kap_lock(&e->tasks_lock);
+    for (size_t i = 0; is_behind(e, NULL) && !is_restoring && kap_map_next(e->tasks, &i, NULL, &task);) {
+        const struct kap_task *t = task;
+        is_restoring = t->is_behind && !t->is_reloaded;
+    }
+    kap_unlock(&e->tasks_lock);
+    return is_restoring;
+}

@@ -1,0 +1,166 @@
+/* Where in the input log a stream task continues after a crash.
+ *
+ * That is the position of its checkpoint. But a task gets no new checkpoint if it has no state, if its state is unchanged, or if
+ * it is postponed. So each round of checkpoints ends with one file that has the positions of all tasks:
+ *
+ *     DATA_DIR/task-positions.checkpoint   for each task: its ID and struct kap_task_positions, as in base/data/binary.h
+ *
+ * Without that file a task replays all points since its checkpoint, or the recent ones if it has none. */
+#include "tasks/internal.h"
+
+#include "base/data/binary.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "inputs/log/feed.h"
+#include "tasks/checkpoint.h"
+
+#define FILE_NAME KAP_STR("task-positions")
+enum { FORMAT = 1 };
+
+/* --- at the start of a task --- */
+
+/* A task without a checkpoint has had no state since it was enabled, or was not saved yet. */
+int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def,
+                           const struct kap_task_begin *from)
+{
+    int64_t position_ns;
+    if (t->opt.checkpoints && kap_checkpoint_position(t->opt.checkpoints, def->id, &position_ns))
+        return position_ns;
+    return from->since_ns ? from->since_ns : def->run_ns;
+}
+
+static bool is_saved_recently(struct kap_tasks *t, struct kap_str id)
+{
+    const int64_t span_ns = kap_input_log_unsaved_span(t->opt.checkpoint_interval_ns);
+    return kap_tasks_saved_position(t, id) &&
+           (!span_ns || kap_clock_wall(t->opt.clock) - kap_checkpoint_time(t->opt.checkpoints, id) <= span_ns);
+}
+
+bool kap_tasks_continues_moved(struct kap_tasks *t, const struct kap_definition *def, const struct kap_task_begin *from)
+{
+    const struct kap_recovery_span *span = from->held.recovery ? kap_recovery_span(from->held.recovery) : NULL;
+    if (!from->has_moved || !span || !span->has_moved)
+        return false;
+    const int64_t position_ns = kap_tasks_position(t, def, from);
+    return position_ns &&
+           (position_ns >= span->recent_ns || kap_tasks_saved_position(t, def->id) >= from->held.complete_after_ns);
+}
+
+static struct kap_task_positions get_positions(struct kap_tasks *t, struct kap_str id)
+{
+    kap_lock(&t->lock);
+    const struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    const struct kap_task_positions positions = e ? e->positions : (struct kap_task_positions){ 0 };
+    kap_unlock(&t->lock);
+    return positions;
+}
+
+static void set_positions(struct kap_tasks *t, struct kap_str id, struct kap_task_positions positions)
+{
+    kap_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    if (e)
+        e->positions = positions;
+    kap_unlock(&t->lock);
+}
+
+/* Recent points are never skipped, as a task without state may have left their outputs to another member. */
+void kap_tasks_place_replay(struct kap_tasks *t, const struct kap_definition *def, struct kap_task_begin *from)
+{
+    struct kap_held *held = &from->held;
+    held->is_outdated = from->has_moved && def->type == KAP_TASK_STREAM && !is_saved_recently(t, def->id) &&
+                        !kap_tasks_continues_moved(t, def, from);
+    if (!held->recovery)
+        return;
+    const int64_t recent_ns = kap_recovery_span(held->recovery)->recent_ns;
+    const struct kap_task_positions known = get_positions(t, def->id);
+    const bool has_position = known.unchanged_ns ||
+                              (t->opt.checkpoints && kap_checkpoint_bytes(t->opt.checkpoints, def->id));
+    held->position_ns = kap_tasks_position(t, def, from);
+    held->skipped_ns = has_position && !held->is_outdated ? KAP_MIN(known.unchanged_ns, recent_ns) : recent_ns;
+    held->outputs_stored_ns = known.outputs_ns;
+}
+
+/* --- the file --- */
+
+void kap_tasks_load_positions(struct kap_tasks *t)
+{
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    struct kap_error ignored; /* Damage is reported by the reading. */
+    bool is_other_format;
+    if (!t->opt.data_dir ||
+        kap_checkpoint_read(t->opt.data_dir, FILE_NAME, FORMAT, &file, &is_other_format, &ignored) != KAP_OK ||
+        is_other_format) {
+        kap_tasks_remove_positions(t);
+        return;
+    }
+    for (struct kap_reader in = { .in = kap_buf_str(&file) }; in.in.n > 0;) {
+        const struct kap_str id = kap_get_bytes(&in, "task");
+        struct kap_task_positions positions = { .unchanged_ns = kap_get_i64(&in, "position") };
+        positions.outputs_ns = kap_get_i64(&in, "position");
+        if (!in.bad)
+            set_positions(t, id, positions);
+    }
+}
+
+static struct kap_task_positions advance_positions(struct kap_tasks *t, const struct kap_round_task *task)
+{
+    const struct kap_str id = task->def->id;
+    const struct kap_running now = kap_tasks_running(t, id);
+    const struct kap_task_here here = kap_tasks_here(t, id);
+    struct kap_task_positions positions = get_positions(t, id);
+    const bool has_run = task->position_ns && task->moves && now.generation == task->running.generation;
+    if (has_run && task->is_postponed)
+        positions.outputs_ns = task->position_ns;
+    else if (has_run && now.saved_moves >= task->moves)
+        positions = (struct kap_task_positions){ .unchanged_ns = task->position_ns };
+    else if (here.run_ns == 0) /* It runs on other members. */
+        positions = (struct kap_task_positions){ 0 };
+    else if (here.presence == KAP_TASK_ABSENT && !here.starts && !kap_tasks_is_aside(t, id))
+        positions.unchanged_ns =
+            kap_input_log_stats(t->opt.fill.log).last_ns; /* A task that has failed misses its points. */
+    set_positions(t, id, positions);
+    return positions;
+}
+
+static enum kap_status write_positions(struct kap_tasks *t, struct kap_str file, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *temporary = NULL;
+    KAP_TRY(kap_checkpoint_write(t->opt.data_dir, FILE_NAME, FORMAT, file, 0, &temporary, err));
+    KAP_TRY(kap_checkpoint_rename(t->opt.data_dir, FILE_NAME, temporary, err));
+    t->positions_hash = kap_str_hash(file);
+    return KAP_OK;
+}
+
+void kap_tasks_store_positions(struct kap_tasks *t, const struct kap_round_task *v, size_t n)
+{
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    struct kap_error err;
+    bool has_postponed = false;
+    if (!t->opt.data_dir || !t->opt.fill.log)
+        return;
+    for (size_t i = 0; i < n; i++) {
+        if (v[i].def->type != KAP_TASK_STREAM)
+            continue;
+        const struct kap_task_positions positions = advance_positions(t, &v[i]);
+        kap_add_str(&file, v[i].def->id);
+        kap_add_i64(&file, positions.unchanged_ns);
+        kap_add_i64(&file, positions.outputs_ns);
+        has_postponed |= v[i].is_postponed;
+    }
+    if (file.n == 0 || kap_str_hash(kap_buf_str(&file)) == t->positions_hash)
+        return;
+    if (has_postponed) {
+        kap_input_log_sync(t->opt.fill.log);
+        if (t->opt.store_outputs)
+            t->opt.store_outputs(t->opt.placed_ctx);
+    }
+    if (write_positions(t, kap_buf_str(&file), &err) != KAP_OK)
+        kap_log_often(KAP_LOG_WARN, "task_store", "cannot store the positions of tasks", kap_kv_s("err", err.msg));
+}
+
+void kap_tasks_remove_positions(struct kap_tasks *t)
+{
+    if (t->opt.data_dir)
+        kap_checkpoint_remove(t->opt.data_dir, FILE_NAME);
+}
