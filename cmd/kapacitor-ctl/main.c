@@ -193,9 +193,11 @@ static enum kap_status forwarding_list(struct kap_client *c, const char *argumen
     return get(c, "/cluster/databases", kap_format_databases, err);
 }
 
-static enum kap_status set_forwarding(struct kap_client *c, const char *database, bool on, struct kap_error *err)
+/* Takes the value. */
+static enum kap_status set_database(struct kap_client *c, const char *database, const char *key, json_t *value,
+                                    struct kap_error *err)
 {
-    json_t *body = json_pack("{s:s, s:b}", "name", database, "forward", on);
+    json_t *body = json_pack("{s:s, s:o}", "name", database, key, value);
     if (body == NULL)
         return kap_fail(err, KAP_EINVAL, "the name is not valid UTF-8");
     const enum kap_status st = kap_client_json(c, "POST", "/cluster/databases", body, NULL, err);
@@ -205,12 +207,33 @@ static enum kap_status set_forwarding(struct kap_client *c, const char *database
 
 static enum kap_status forwarding_on(struct kap_client *c, const char *database, struct kap_error *err)
 {
-    return set_forwarding(c, database, true, err);
+    return set_database(c, database, "forward", json_true(), err);
 }
 
 static enum kap_status forwarding_off(struct kap_client *c, const char *database, struct kap_error *err)
 {
-    return set_forwarding(c, database, false, err);
+    return set_database(c, database, "forward", json_false(), err);
+}
+
+static enum kap_status list_equal_points(struct kap_client *c, const char *argument, struct kap_error *err)
+{
+    (void)argument;
+    return get(c, "/cluster/databases", kap_format_equal_points, err);
+}
+
+static enum kap_status set_equal_points_auto(struct kap_client *c, const char *database, struct kap_error *err)
+{
+    return set_database(c, database, "equal-points", json_string("auto"), err);
+}
+
+static enum kap_status set_equal_points_each(struct kap_client *c, const char *database, struct kap_error *err)
+{
+    return set_database(c, database, "equal-points", json_string("each"), err);
+}
+
+static enum kap_status set_equal_points_once(struct kap_client *c, const char *database, struct kap_error *err)
+{
+    return set_database(c, database, "equal-points", json_string("once"), err);
 }
 
 static const struct command {
@@ -242,6 +265,13 @@ static const struct command {
       "a member in a minority refuses writes, so clients use another one" },
     { "forwarding", "off", forwarding_off, "the name of one database", false, "DATABASE",
       "a member in a minority accepts writes" },
+    { "equal-points", "list", list_equal_points, NULL, false, "", "the databases that are set to each or once" },
+    { "equal-points", "auto", set_equal_points_auto, "the name of one database", false, "DB",
+      "an equal point counts again at the member that has confirmed it; the default" },
+    { "equal-points", "each", set_equal_points_each, "the name of one database", false, "DB",
+      "each write counts, as for events behind a load balancer" },
+    { "equal-points", "once", set_equal_points_once, "the name of one database", false, "DB",
+      "equal points count once, also lines without a time that are written to all members" },
     { "queue", "list", ctl_queue_list, NULL, false, "", "the points that are queued for InfluxDB, on all members" },
     { "queue", "show", ctl_queue_show, "the name of one [[influxdb]] section (see queue list)", false, "NAME",
       "details of the queues of one [[influxdb]] section" },

@@ -31,6 +31,7 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out);
 void kap_format_topic_owners(const json_t *answer, struct kap_buf *out);
 void kap_format_task_placement(const json_t *answer, struct kap_buf *out);
 void kap_format_databases(const json_t *answer, struct kap_buf *out);
+void kap_format_equal_points(const json_t *answer, struct kap_buf *out);
 /* format_queues.c */
 void kap_format_queues(const json_t *answer, struct kap_buf *out);
 void kap_format_queue_details(const json_t *answer, struct kap_buf *out);

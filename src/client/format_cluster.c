@@ -156,8 +156,20 @@ void kap_format_databases(const json_t *answer, struct kap_buf *out)
 {
     size_t i;
     json_t *database;
-    json_array_foreach(list(answer, "databases"), i, database)
+    json_array_foreach(list(answer, "databases"), i, database) if (!json_is_false(json_object_get(database, "forward")))
         kap_buf_addf(out, "%s\n", kap_json_get_cstr(database, "name"));
+}
+
+void kap_format_equal_points(const json_t *answer, struct kap_buf *out)
+{
+    size_t i;
+    json_t *database;
+    json_array_foreach(list(answer, "databases"), i, database)
+    {
+        const char *rule = kap_json_get_cstr(database, "equal-points");
+        if (*rule && strcmp(rule, "auto") != 0)
+            kap_buf_addf(out, "%s  %s\n", rule, kap_json_get_cstr(database, "name"));
+    }
 }
 
 void kap_format_gossip_key(const json_t *answer, struct kap_buf *out)

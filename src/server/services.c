@@ -100,18 +100,17 @@ static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
 }
 
 /* In a cluster each replica proposes the point, and it counts once. */
-static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
+static enum kap_status loopback(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
+                                struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
     if (!kap_order_has_members(s->order))
         return kap_engine_loop(s->engine, p, err);
     KAP_AUTO_BUF struct kap_buf line = { 0 };
     kap_line_write(&line, p, 1);
-    const struct kap_write w = { .db = kap_sym_str(p->db),
-                                 .rp = kap_sym_str(p->rp),
-                                 .body = kap_buf_str(&line),
-                                 .is_own = true,
-                                 .is_looped = true };
+    const struct kap_write w = {
+        .db = kap_sym_str(p->db), .rp = kap_sym_str(p->rp), .body = kap_buf_str(&line), .is_own = true, .loop = origin
+    };
     return kap_order_send_lines(s->order, &w, false, err);
 }
 

@@ -72,7 +72,8 @@ static void collect(void *ctx, struct kap_event *ev)
                  KAP_STR_ARG(ev->message));
 }
 
-static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
+static enum kap_status loopback(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
+                                struct kap_error *err)
 {
     kap_buf_addf(ctx, "into %.*s.%.*s: ", KAP_STR_ARG(kap_sym_str(p->db)), KAP_STR_ARG(kap_sym_str(p->rp)));
     kap_line_write(ctx, p, 1);

@@ -1,11 +1,13 @@
-/* The known points of another member: whatever is read can be searched, added to, and copied again. */
+/* The known points of another member: whatever is read can be searched, added to, and copied again. The bytes are marks too. */
 #include "cluster/input/known.h"
+
+#include "base/mem.h"
 
 #include <assert.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void use(struct kap_known *k)
+static void use(struct kap_known *k, struct kap_str bytes)
 {
     const struct kap_source source = { kap_sym_c("db"), kap_sym_c("rp"), 0 };
     struct kap_series_cache *cache = kap_series_cache_new(100, NULL);
@@ -13,8 +15,10 @@ static void use(struct kap_known *k)
     struct kap_line_batch batch = { 0 };
     (void)kap_line_parse(parser, cache, &source, KAP_STR("cpu v=1 2\ncpu v=1 1\nmem v=1 3\ncpu v=2 2\n"),
                          &(struct kap_line_options){ .unit_ns = 1 }, &batch, NULL);
-    kap_known_remove_from(k, &batch);
-    kap_known_add(k, &batch, KAP_HOUR);
+    KAP_AUTO_FREE struct kap_mark *marks = kap_marks_read(bytes, batch.n);
+    const struct kap_known_entry entry = { KAP_HOUR, marks };
+    kap_known_remove_from(k, &batch, &entry);
+    kap_known_add(k, &batch, &entry);
     kap_line_batch_done(&batch);
     kap_line_parser_free(parser);
     kap_series_cache_free(cache);
@@ -23,12 +27,15 @@ static void use(struct kap_known *k)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     KAP_AUTO_BUF struct kap_buf again = { 0 };
-    struct kap_known *k = kap_known_read(kap_strn((const char *)data, size));
-    if (!k)
-        return 0;
-    kap_known_write(k, &again);
+    const struct kap_str bytes = kap_strn((const char *)data, size);
+    struct kap_known *k = kap_known_read(bytes);
+    if (k)
+        kap_known_write(k, kap_str_has_prefix(bytes, KAP_STR("known 2\n")) ? KAP_KNOWN_FORMAT : KAP_KNOWN_FORMAT_1,
+                        &again);
+    else
+        k = kap_known_new(KAP_KNOWN_POINTS, 0);
     assert(again.n <= size);
-    use(k);
+    use(k, bytes);
     kap_known_free(k);
     return 0;
 }

@@ -1,7 +1,9 @@
 #include "api/console/explain_warnings.h"
 
+#include "api/v1/resource.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "cluster/input/writes.h"
 #include "stream/nodes/cautions.h"
 #include "stream/nodes/from.h"
 
@@ -62,11 +64,33 @@ static void warn_of_policy(void *ctx, struct kap_str db, struct kap_str rp, stru
     warn(w, line);
 }
 
-void kap_explain_warnings(struct kap_engine *e, const struct kap_graph *graph, struct kap_json *j)
+static void warn_of_copies(struct warnings *w, struct kap_order *order)
 {
+    const struct kap_graph *g = w->graph;
+    for (size_t i = 0; g->n && g->nodes[0]->type == &kap_node_stream && i < g->ndbrps; i++) {
+        const struct kap_str db = g->dbrps[i].db;
+        size_t first = 0;
+        while (!kap_str_eq(g->dbrps[first].db, db))
+            first++;
+        const unsigned long long n = first == i ? kap_order_get_copies(order, db) : 0;
+        if (n == 0)
+            continue;
+        KAP_AUTO_FREE char *line = kap_asprintf("this member has left out %llu point%s of the database \"%.*s\" as %s: "
+                                                "see 'kapacitor-ctl help equal-points'",
+                                                n, n == 1 ? "" : "s", KAP_STR_ARG(db),
+                                                n == 1 ? "a copy of an equal one" : "copies of equal ones");
+        warn(w, line);
+    }
+}
+
+void kap_explain_warnings(void *api, const struct kap_graph *graph, struct kap_json *j)
+{
+    const struct kap_api *a = api;
     struct warnings w = { graph, j };
     kap_graph_cautions(graph, true, warn_of_node, &w);
-    kap_engine_ingress(e, warn_of_policy, &w);
+    kap_engine_ingress(a->engine, warn_of_policy, &w);
+    if (a->order)
+        warn_of_copies(&w, a->order);
     if (w.n)
         kap_json_array_end(j);
 }

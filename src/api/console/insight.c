@@ -110,7 +110,7 @@ static void explain(void *ctx, struct kap_request *rq)
     }
     kap_json_init(&j, kap_request_out(rq), true);
     const enum kap_status st = kap_engine_explain(api->engine, id, asks_why(rq) ? &asked : NULL, kap_explain_warnings,
-                                                  &j, &err);
+                                                  ctx, &j, &err);
     if (st == KAP_OK && asked.why.event.n)
         prefer_older_samples(api, rq, id);
     if (st == KAP_OK)

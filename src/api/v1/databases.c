@@ -1,20 +1,20 @@
-/* /cluster/databases: those whose clients can use another member, so that a minority refuses their writes. Ours: the reference has no
- * clustering.
- *   GET    /cluster/databases         {"databases": [{"name": "telegraf", "forward": true}]}
- *   POST   /cluster/databases         {"name": "telegraf", "forward": true}: 204; false switches it off
- *   DELETE /cluster/databases/NAME    204 */
+/* /cluster/databases: how a cluster treats the writes to a database. Ours: the reference has no clustering.
+ *   GET    /cluster/databases         {"databases": [{"name": "telegraf", "forward": true, "equal-points": "auto"}]}
+ *   POST   /cluster/databases         such an object: 204; a setting that is left out stays
+ *   DELETE /cluster/databases/NAME    204; switches forwarding off */
 #include "api/v1/resource.h"
 #include "base/json_member.h"
 #include "cluster/input/writes.h"
 
 #include <jansson.h>
 
-static void write_database(void *ctx, struct kap_str database)
+static void write_database(void *ctx, struct kap_str database, struct kap_database_settings settings)
 {
     struct kap_json *j = ctx;
     kap_json_object(j);
     kap_json_member_str(j, "name", database);
-    kap_json_member_bool(j, "forward", true);
+    kap_json_member_bool(j, "forward", settings.forwards);
+    kap_json_member_cstr(j, "equal-points", kap_equal_points_names[settings.equal_points]);
     kap_json_object_end(j);
 }
 
@@ -33,10 +33,11 @@ static void list(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-static void set(const struct kap_api *api, struct kap_request *rq, struct kap_str name, bool on)
+static void set(const struct kap_api *api, struct kap_request *rq, struct kap_str name, const bool *forwards,
+                const enum kap_equal_points *equal_points)
 {
     struct kap_error err;
-    const enum kap_status st = kap_order_set_database(api->order, name, on, &err);
+    const enum kap_status st = kap_order_set_database(api->order, name, forwards, equal_points, &err);
     if (st == KAP_OK)
         kap_reply(rq, 204);
     else
@@ -48,14 +49,19 @@ static void change(void *ctx, struct kap_request *rq)
     const struct kap_str body = kap_request_body(rq);
     json_t *json = json_loadb(body.p, body.n, 0, NULL);
     const json_t *name = json_object_get(json, "name"), *forward = json_object_get(json, "forward");
+    const json_t *equal_points = json_object_get(json, "equal-points");
+    const bool forwards = json_is_true(forward);
+    enum kap_equal_points rule;
     if (!json_is_object(json))
         kap_reply_error(rq, 400, "invalid JSON");
     else if (!json_is_string(name) || json_string_length(name) == 0)
         kap_reply_error(rq, 400, "must provide \"name\", the name of a database");
-    else if (!json_is_boolean(forward))
+    else if (equal_points && !kap_equal_points_parse(json_string_value(equal_points), &rule))
+        kap_reply_error(rq, 400, "\"equal-points\" must be \"auto\", \"each\" or \"once\"");
+    else if ((forward || !equal_points) && !json_is_boolean(forward))
         kap_reply_error(rq, 400, "must provide \"forward\", true or false");
     else
-        set(ctx, rq, kap_str(json_string_value(name)), json_is_true(forward));
+        set(ctx, rq, kap_str(json_string_value(name)), forward ? &forwards : NULL, equal_points ? &rule : NULL);
     json_decref(json);
 }
 
@@ -64,13 +70,13 @@ static void drop(void *ctx, struct kap_request *rq)
     if (kap_request_tail(rq).n == 0)
         kap_reply_error(rq, 400, "must specify database on path");
     else
-        set(ctx, rq, kap_request_tail(rq), false);
+        set(ctx, rq, kap_request_tail(rq), &(bool){ false }, NULL);
 }
 
 const struct kap_route kap_routes_databases[] = {
     { "GET", "/cluster/databases", list, KAP_FOR_API, 0 },
     { "POST", "/cluster/databases", change, KAP_FOR_API | KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL,
-      "name forward" },
+      "name forward equal-points" },
     { "DELETE", "/cluster/databases/", drop, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

@@ -79,7 +79,7 @@ static char *fetch_reason(const struct kap_api *api, struct kap_str task, const 
     struct kap_json j;
     const char *why = "";
     kap_json_tree_init(&j, &tree);
-    (void)kap_engine_explain(api->engine, task, NULL, NULL, &j, NULL);
+    (void)kap_engine_explain(api->engine, task, NULL, NULL, NULL, &j, NULL);
     json_t *explained = kap_json_tree_done(&j), *nodes = json_object_get(explained, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++)
         if (kap_str_is(kap_json_get_str(json_array_get(nodes, i), "node"), node))

@@ -92,6 +92,11 @@ static void on_forwarded(void *ctx, enum kap_status status, const char *why)
     kap_request_later(p->rq, answer_client);
 }
 
+static bool has_client_left(void *ctx)
+{
+    return kap_request_client_left(((const struct pending *)ctx)->rq);
+}
+
 /* Once the engine has been given there_is_room(), another thread may have the request. */
 static void go_on(struct pending *p)
 {
@@ -102,7 +107,7 @@ static void go_on(struct pending *p)
         accepted(p);
         kap_request_resume(p->rq);
     } else if (kap_engine_has_room(api->engine, p->input, there_is_room, p)) {
-        kap_order_send_input(api->order, KAP_STEAL(p->input), p->must_be_taken, on_forwarded, p);
+        kap_order_send_input(api->order, KAP_STEAL(p->input), p->must_be_taken, on_forwarded, has_client_left, p);
     }
 }
 

@@ -23,6 +23,7 @@ void kap_line_batch_clear(struct kap_line_batch *b)
     b->pin = NULL;
     b->n = b->ncells = 0;
     b->capped = NULL;
+    b->assigned_ns = 0;
     if (b->arena)
         kap_arena_reset(b->arena);
 }

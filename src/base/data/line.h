@@ -45,6 +45,7 @@ struct kap_line_batch {
     struct kap_arena *arena; /* shapes and strings; made when needed */
     struct kap_series_cache *cache;
     struct kap_series_pin *pin;
+    int64_t assigned_ns; /* the time that lines without one were given; 0: each line has one */
 };
 
 void kap_line_batch_clear(struct kap_line_batch *b); /* keeps memory for reuse */

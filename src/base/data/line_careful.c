@@ -473,7 +473,7 @@ static enum kap_status parse_time(struct kap_line_parser *lp, struct kap_str s, 
             return kap_fail(err, KAP_EINVAL, "bad timestamp");
     const struct kap_str digits = kap_strn(s.p + start, i - start);
     if (digits.n == 0) {
-        *ret_ns = lp->default_ns;
+        *ret_ns = lp->out->assigned_ns = lp->default_ns;
         return KAP_OK;
     }
     int64_t units;

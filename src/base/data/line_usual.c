@@ -397,6 +397,8 @@ IN_EACH const char *line(struct kap_line_parser *lp, const char *p, const char *
         p = timestamp(lp, p + 1, end, &time_ns);
         if (!p)
             return NULL;
+    } else {
+        b->assigned_ns = time_ns;
     }
     b->points[b->n++] = (struct kap_line_point){ s, time_ns, shape, (uint32_t)b->ncells, s->id };
     b->ncells += wanted ? n : 0;

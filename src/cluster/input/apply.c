@@ -147,15 +147,26 @@ static struct kap_input *parse(struct kap_order *o, struct kap_str bytes)
     return in;
 }
 
-static void remove_known(struct kap_order *o, struct kap_line_batch *b, int64_t position_ns)
+/* Returns how many of them are from clients. Missed points are from an input log, and have no trailer. */
+static size_t remove_copies(struct kap_order *o, struct kap_str bytes, struct kap_line_batch *b, int64_t position_ns)
 {
     const size_t n = b->n;
+    const bool is_missed = o->merge.exchange.from != NULL;
+    const struct order_trailer trailer = order_read_trailer(bytes);
+    KAP_AUTO_FREE struct kap_mark *marks = is_missed ? kap_known_keep_missing(&o->merge.exchange, b)
+                                                     : kap_marks_read(trailer.marks, n);
+    const struct kap_known_entry e = { position_ns, marks,
+                                       trailer.size || is_missed ? KAP_HASH_CURRENT : KAP_HASH_FORMER,
+                                       .is_resent = bytes.p[0] & ORDER_RESENT };
+    order_watch_dated(o, b, &e, trailer.sender);
     if (o->known)
-        kap_known_add(o->known, b, position_ns);
+        kap_known_add(o->known, b, &e);
+    const size_t copies = is_missed ? 0 : n - b->n;
     for (size_t i = 0; i < o->merge.nformer; i++)
-        kap_known_remove_from(o->merge.former[i], b);
+        kap_known_remove_from(o->merge.former[i], b, &e);
     o->received++;
     o->repeated += b->n < n;
+    return copies;
 }
 
 static bool is_set_aside(const struct kap_work *entry)
@@ -188,7 +199,7 @@ void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, con
         await_room(o, in);
     kap_lock(&o->known_lock);
     if (in)
-        remove_known(o, kap_input_points(in), at->position_ns);
+        order_count_copies(o, bytes, remove_copies(o, bytes, kap_input_points(in), at->position_ns));
     kap_engine_apply(o->opts.engine, in, at);
     o->applied_ns = at->position_ns;
     o->clock_ns = at->clock_ns;

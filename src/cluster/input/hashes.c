@@ -10,6 +10,20 @@ static uint64_t mix(uint64_t hash, uint64_t v)
     return hash ^ hash >> 32;
 }
 
+/* The finalizer of SplitMix64: each bit of the input changes each bit of the result with a probability of one half. */
+static inline uint64_t scramble_bits(uint64_t v)
+{
+    v = (v ^ v >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+    v = (v ^ v >> 27) * UINT64_C(0x94d049bb133111eb);
+    return v ^ v >> 31;
+}
+
+/* The results for the fields of a point are added, so their order does not matter. */
+static inline uint64_t hash_value(bool is_former, uint64_t field, uint64_t bits)
+{
+    return is_former ? mix(field, bits) : scramble_bits(field ^ bits);
+}
+
 static uint64_t value_bits(const struct kap_value *v)
 {
     switch (v->type) {
@@ -29,17 +43,12 @@ static uint64_t field_hash(const struct kap_field *f)
     return mix(f->key->hash, f->v.type);
 }
 
-static uint64_t point_hash(uint64_t series, int64_t time_ns, uint64_t fields)
-{
-    return mix(mix(series, (uint64_t)time_ns), fields);
-}
-
-static uint64_t fields_hash(const struct kap_field *fields, uint32_t n)
+static uint64_t fields_hash(bool is_former, const struct kap_field *fields, uint32_t n)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < n; i++)
         if (fields[i].v.type != KAP_MISSING)
-            sum += mix(field_hash(&fields[i]), value_bits(&fields[i].v));
+            sum += hash_value(is_former, field_hash(&fields[i]), value_bits(&fields[i].v));
     return sum;
 }
 
@@ -47,6 +56,7 @@ static uint64_t fields_hash(const struct kap_field *fields, uint32_t n)
 struct shape_hashes {
     const struct kap_line_shape *shape;
     const struct kap_family *family;
+    bool is_former;
     uint64_t of_family, of_names, of_fields[KAP_LINE_FIELDS];
     bool only_numbers; /* and their values are in cells */
 };
@@ -71,9 +81,12 @@ static inline struct kap_arrival arrival_of(const struct shape_hashes *h, const 
                                             uint64_t fields)
 {
     const uint64_t series = mix(h->of_family, kap_series_tags(p->series)->hash);
-    return (struct kap_arrival){ .hash = point_hash(series, p->time_ns, fields),
-                                 .time_ns = p->time_ns,
-                                 .stream = (uint32_t)((series + h->of_names) >> 32) };
+    /* In `series` an equal database and policy cancel. The time is a summand, so kap_hash_key() can take it out. */
+    const uint64_t hash = h->is_former ? mix(mix(series, (uint64_t)p->time_ns), fields)
+                                       : scramble_bits(series + h->family->source->db->hash + fields) +
+                                             scramble_bits((uint64_t)p->time_ns);
+    return (
+        struct kap_arrival){ .hash = hash, .time_ns = p->time_ns, .stream = (uint32_t)((series + h->of_names) >> 32) };
 }
 
 static bool has_shape(const struct shape_hashes *h, const struct kap_line_point *p)
@@ -91,7 +104,7 @@ static __attribute__((noinline)) size_t hash_numbers(const struct kap_line_batch
         kap_expect(b->points + i + FETCH_AHEAD); /* another processor may have parsed them */
         kap_expect(cells + (size_t)2 * FETCH_AHEAD);
         for (uint32_t k = 0; k < nfields; k++)
-            sum += mix(h->of_fields[k], (uint64_t)cells[k].i);
+            sum += hash_value(h->is_former, h->of_fields[k], (uint64_t)cells[k].i);
         ret[i] = arrival_of(h, &b->points[i], sum);
     }
     return i;
@@ -104,16 +117,26 @@ static size_t hash_values(const struct kap_line_batch *b, size_t i, const struct
         struct kap_line_room room;
         struct kap_point p;
         kap_line_batch_point(b, i, &room, &p);
-        ret[i] = arrival_of(h, &b->points[i], fields_hash(p.fields, p.nfields));
+        ret[i] = arrival_of(h, &b->points[i], fields_hash(h->is_former, p.fields, p.nfields));
     }
     return i;
 }
 
-void kap_hash_points(const struct kap_line_batch *b, struct kap_arrival *ret)
+void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version version, struct kap_arrival *ret)
 {
     struct shape_hashes h;
+    h.is_former = version == KAP_HASH_FORMER;
     for (size_t i = 0; i < b->n;) {
         hash_shape(&h, b->points[i].shape, b->points[i].series->family);
         i = h.only_numbers ? hash_numbers(b, i, &h, ret) : hash_values(b, i, &h, ret);
     }
+}
+
+struct kap_arrival kap_hash_key(const struct kap_arrival *p, const struct kap_mark *m)
+{
+    const uint64_t salt = scramble_bits((uint64_t)m->kind << 32 | m->origin);
+    const bool is_timeless = m->kind == KAP_MARK_TIMELESS;
+    return (struct kap_arrival){ .hash = p->hash + salt - (is_timeless ? scramble_bits((uint64_t)p->time_ns) : 0),
+                                 .time_ns = is_timeless ? 0 : p->time_ns,
+                                 .stream = p->stream ^ (uint32_t)salt };
 }

@@ -1,49 +1,8 @@
-#include "cluster/input/known.h"
+#include "cluster/input/known_impl.h"
 
 #include "base/mem.h"
-#include "cluster/input/streams.h"
 
-enum { RECORDS = 4095, AT_A_TIME = 256, PARTS = 64, SLOTS_MIN = 16, FETCH_AHEAD = 8 };
-
-struct times { /* a range of data times; empty if min_ns > max_ns */
-    int64_t min_ns, max_ns;
-};
-static const struct times no_times = { INT64_MAX, INT64_MIN };
-
-struct records { /* of consecutive points */
-    uint64_t first;
-    int64_t latest_ns;  /* the position of its latest point */
-    struct times times; /* of its points */
-    uint32_t n;
-    uint32_t indexed; /* the first so many are in the index */
-    uint64_t hash[RECORDS];
-};
-
-struct slot {
-    uint32_t high;   /* the upper half of the hash */
-    uint32_t number; /* of the latest equal point; 0: the slot is free */
-};
-
-struct part { /* of the index; open addressing. One grows at a time, which is no long pause */
-    struct slot *v;
-    size_t used, slots;
-};
-
-struct head { /* what a copy has besides records and streams */
-    uint64_t most_pieces;
-    uint64_t next;                           /* number of the next point */
-    int64_t since_ns;                        /* see kap_known_since() */
-    int64_t forgotten_ns;                    /* the latest data time of points whose records are gone */
-    uint64_t npieces, nstreams, streams_cap; /* only in a copy */
-};
-
-struct kap_known {
-    struct head is;
-    struct records **pieces; /* the oldest first; all but the last one are full */
-    size_t npieces, pieces_cap;
-    struct part index[PARTS]; /* by hash. Records are added when a late point may be among them */
-    struct kap_streams streams;
-};
+#include <stdlib.h>
 
 /* ---- the index ---- */
 
@@ -81,7 +40,7 @@ static size_t after(const struct part *p, size_t i)
     return i + 1 == p->slots ? 0 : i + 1;
 }
 
-static inline void fetch_slot(const struct kap_known *k, uint64_t hash)
+void known_fetch_slot(const struct kap_known *k, uint64_t hash)
 {
     const struct part *p = part_of(k, hash);
     if (p->slots)
@@ -150,19 +109,45 @@ static void index_piece(struct kap_known *k, struct records *p)
 {
     for (; p->indexed < p->n; p->indexed++) {
         if (p->indexed + FETCH_AHEAD < p->n)
-            fetch_slot(k, p->hash[p->indexed + FETCH_AHEAD]);
+            known_fetch_slot(k, p->hash[p->indexed + FETCH_AHEAD]);
         index_put(k, p->hash[p->indexed], p->first + p->indexed);
     }
 }
 
-/* Indexes all pieces that may have points of these times. */
-static void index_times(struct kap_known *k, struct times t)
+static void index_if_within(struct kap_known *k, struct records *p, struct times t)
 {
-    for (size_t i = 0; i < k->npieces; i++) {
-        struct records *p = k->pieces[i];
-        if (p->times.min_ns <= t.max_ns && t.min_ns <= p->times.max_ns)
-            index_piece(k, p);
+    if (p->times.min_ns <= t.max_ns && t.min_ns <= p->times.max_ns)
+        index_piece(k, p);
+}
+
+/* The range at least doubles, so a backlog of many times causes few passes over the pieces. */
+static struct times widen_times(struct times t, int64_t time_ns)
+{
+    int64_t width_ns, end_ns;
+    if (t.min_ns > t.max_ns)
+        return (struct times){ time_ns, time_ns };
+    if (__builtin_sub_overflow(t.max_ns, t.min_ns, &width_ns) ||
+        __builtin_add_overflow(time_ns, time_ns < t.min_ns ? -width_ns : width_ns, &end_ns))
+        return (struct times){ INT64_MIN, INT64_MAX };
+    return (struct times){ KAP_MIN(t.min_ns, end_ns), KAP_MAX(t.max_ns, end_ns) };
+}
+
+/* Indexes all pieces that may have points of this time. */
+static void index_time(struct kap_known *k, int64_t time_ns)
+{
+    if (time_ns < k->searched.min_ns || time_ns > k->searched.max_ns) {
+        k->searched = widen_times(k->searched, time_ns);
+        for (size_t i = 0; i + 1 < k->npieces; i++)
+            index_if_within(k, k->pieces[i], k->searched);
     }
+    if (k->npieces)
+        index_if_within(k, k->pieces[k->npieces - 1], k->searched);
+}
+
+static void free_piece(struct records *p)
+{
+    kap_free(p->notes);
+    kap_free(p);
 }
 
 static void drop_piece(struct kap_known *k)
@@ -170,14 +155,15 @@ static void drop_piece(struct kap_known *k)
     struct records *old = k->pieces[0];
     for (uint32_t i = 0; i < old->indexed; i++) {
         if (i + FETCH_AHEAD < old->indexed)
-            fetch_slot(k, old->hash[i + FETCH_AHEAD]);
+            known_fetch_slot(k, old->hash[i + FETCH_AHEAD]);
         struct part *p = part_of(k, old->hash[i]);
         const struct slot *s = slot_of(k, old->hash[i]);
         if (s && s->number == short_number(old->first + i))
             free_slot(p, (size_t)(s - p->v));
     }
     memmove(k->pieces, k->pieces + 1, --k->npieces * sizeof *k->pieces);
-    kap_free(old);
+    k->is.since_ns = KAP_MAX(k->is.since_ns, old->latest_ns);
+    free_piece(old);
 }
 
 /* ---- life ---- */
@@ -196,7 +182,7 @@ void kap_known_free(struct kap_known *k)
     if (!k)
         return;
     for (size_t i = 0; i < k->npieces; i++)
-        kap_free(k->pieces[i]);
+        free_piece(k->pieces[i]);
     kap_free((void *)k->pieces);
     kap_streams_done(&k->streams);
     for (size_t i = 0; i < PARTS; i++)
@@ -219,6 +205,8 @@ size_t kap_known_bytes(const struct kap_known *k)
     size_t bytes = k->npieces * sizeof **k->pieces + kap_streams_bytes(&k->streams);
     for (size_t i = 0; i < PARTS; i++)
         bytes += k->index[i].slots * sizeof *k->index[i].v;
+    for (size_t i = 0; i < k->npieces; i++)
+        bytes += k->pieces[i]->notes_cap * sizeof(struct note);
     return bytes;
 }
 
@@ -229,21 +217,27 @@ static struct times including(struct times t, int64_t time_ns)
     return (struct times){ KAP_MIN(t.min_ns, time_ns), KAP_MAX(t.max_ns, time_ns) };
 }
 
-static void drop_old(struct kap_known *k, int64_t position_ns)
+void kap_known_forget_before(struct kap_known *k, int64_t position_ns)
 {
-    while (k->npieces && (k->npieces >= k->is.most_pieces || k->pieces[0]->latest_ns < position_ns - KAP_KNOWN_NS)) {
-        const struct records *old = k->pieces[0];
-        /* A point that is dated far ahead says nothing about the times of the others. */
-        k->is.forgotten_ns = KAP_MAX(k->is.forgotten_ns, KAP_MIN(old->times.max_ns, old->latest_ns));
-        k->is.since_ns = KAP_MAX(k->is.since_ns, old->latest_ns);
+    while (k->npieces && k->pieces[0]->latest_ns < position_ns)
         drop_piece(k);
-    }
 }
 
-static struct records *add_piece(struct kap_known *k)
+static void drop_old(struct kap_known *k, int64_t position_ns)
 {
+    while (k->npieces && k->npieces >= k->is.most_pieces)
+        drop_piece(k);
+    kap_known_forget_before(k, position_ns - KAP_KNOWN_NS);
+}
+
+struct records *known_add_piece(struct kap_known *k)
+{
+    struct records *p = kap_alloc(sizeof *p);
+    p->notes = NULL;
+    p->nnotes = p->notes_cap = 0;
+    k->searched = NO_TIMES;
     KAP_GROW(k->pieces, k->pieces_cap, k->npieces + 1);
-    return k->pieces[k->npieces++] = kap_alloc(sizeof **k->pieces);
+    return k->pieces[k->npieces++] = p;
 }
 
 /* The piece that has room for the next record. */
@@ -252,9 +246,9 @@ static struct records *last_piece(struct kap_known *k, int64_t position_ns)
     struct records *last = k->npieces ? k->pieces[k->npieces - 1] : NULL;
     if (!last || last->n == RECORDS) {
         drop_old(k, position_ns);
-        last = add_piece(k);
+        last = known_add_piece(k);
         last->first = k->is.next;
-        last->times = no_times;
+        last->times = NO_TIMES;
         last->n = last->indexed = 0;
     }
     last->latest_ns = position_ns;
@@ -279,151 +273,60 @@ static void append(struct kap_known *k, const struct kap_arrival *points, size_t
     }
 }
 
-static struct times times_of(const struct kap_arrival *points, size_t n)
-{
-    struct times t = no_times;
-    for (size_t i = 0; i < n; i++)
-        t = including(t, points[i].time_ns);
-    return t;
-}
-
-static uint64_t oldest_number(const struct kap_known *k)
+uint64_t known_get_oldest_number(const struct kap_known *k)
 {
     return k->npieces ? k->pieces[0]->first : k->is.next;
 }
 
-/* After index_times(). Only records with a number below `before` count. */
-static bool is_known(const struct kap_known *k, const struct kap_arrival *p, uint64_t before)
+uint64_t kap_known_get_next_number(const struct kap_known *k)
 {
+    return k->is.next;
+}
+
+static int compare_notes(const void *a, const void *b)
+{
+    return ((const struct note *)a)->index - ((const struct note *)b)->index;
+}
+
+struct kap_tally kap_known_find(struct kap_known *k, const struct kap_arrival *p)
+{
+    const struct kap_stream *stream = kap_streams_find(&k->streams, p->stream);
+    if (!stream || p->time_ns > stream->newest_ns)
+        return (struct kap_tally){ 0 };
+    index_time(k, p->time_ns);
     const struct slot *slot = slot_of(k, p->hash);
-    if (slot && slot->number)
-        return long_number(k, slot->number) < before;
-    const struct kap_stream *s = p->time_ns <= k->is.forgotten_ns ? kap_streams_find(&k->streams, p->stream) : NULL;
-    return s && kap_stream_covers(s, p->time_ns, oldest_number(k));
+    const uint64_t number = slot && slot->number ? long_number(k, slot->number) : 0;
+    const uint64_t oldest = known_get_oldest_number(k);
+    if (!number || number < oldest || number >= k->is.next)
+        return (struct kap_tally){ 0 };
+    const struct records *piece = k->pieces[(number - oldest) / RECORDS];
+    const struct note key = { .index = (uint16_t)(number - piece->first) };
+    const struct note *note = piece->nnotes ? bsearch(&key, piece->notes, piece->nnotes, sizeof key, compare_notes)
+                                            : NULL;
+    return note ? (struct kap_tally){ number, note->position_ns, note->count, note->has_origin }
+                : (struct kap_tally){ number, .count = 1 };
 }
 
-struct part_of_batch {
-    struct kap_line_batch *b;
-    size_t at, n; /* of its points in the batch */
-    size_t kept;  /* points of the batch that stay, so far */
-    struct kap_arrival points[AT_A_TIME];
-};
-
-/* In parts, so that the hashes stay in the processor's first cache. False: the batch has ended. */
-static bool next_part(struct part_of_batch *p)
+size_t kap_known_put_newest(struct kap_known *k, const struct kap_arrival *points, size_t n, int64_t position_ns)
 {
-    struct kap_line_batch part = *p->b;
-    p->at += p->n;
-    if (p->at == p->b->n) {
-        p->b->n = p->kept;
-        return false;
+    size_t done = 0;
+    for (size_t newest = AT_A_TIME; done < n && newest == AT_A_TIME; done += newest) {
+        const size_t some = KAP_MIN(n - done, (size_t)AT_A_TIME);
+        kap_streams_reserve(&k->streams, some, (uint32_t)known_get_oldest_number(k));
+        newest = kap_streams_advance(&k->streams, points + done, some, k->is.next);
+        append(k, points + done, newest, position_ns);
     }
-    part.points += p->at;
-    part.n = p->n = KAP_MIN(part.n - p->at, (size_t)AT_A_TIME);
-    kap_hash_points(&part, p->points);
-    return true;
+    return done;
 }
 
-static void keep(struct part_of_batch *p, size_t i, size_t n)
+void kap_known_put(struct kap_known *k, const struct kap_arrival *p, struct kap_tally tally)
 {
-    if (p->kept != p->at + i)
-        memmove(p->b->points + p->kept, p->b->points + p->at + i, n * sizeof *p->b->points);
-    p->kept += n;
-}
-
-static void add_part(struct kap_known *k, struct part_of_batch *p, uint64_t first, int64_t position_ns)
-{
-    bool is_indexed = false;
-    kap_streams_reserve(&k->streams, p->n, (uint32_t)oldest_number(k));
-    for (size_t i = 0; i < p->n; i++) {
-        const size_t in_order = kap_streams_advance(&k->streams, p->points + i, p->n - i, k->is.next);
-        append(k, p->points + i, in_order, position_ns);
-        keep(p, i, in_order);
-        if ((i += in_order) == p->n)
-            return;
-        if (!is_indexed)
-            index_times(k, times_of(p->points + i, p->n - i));
-        is_indexed = true;
-        if (i + FETCH_AHEAD < p->n)
-            fetch_slot(k, p->points[i + FETCH_AHEAD].hash);
-        if (!is_known(k, &p->points[i], first)) {
-            append(k, &p->points[i], 1, position_ns);
-            keep(p, i, 1);
-        }
-    }
-}
-
-void kap_known_add(struct kap_known *k, struct kap_line_batch *b, int64_t position_ns)
-{
-    const uint64_t first = k->is.next;
-    for (struct part_of_batch p = { .b = b }; next_part(&p);)
-        add_part(k, &p, first, position_ns);
-}
-
-void kap_known_remove_from(struct kap_known *k, struct kap_line_batch *b)
-{
-    for (struct part_of_batch p = { .b = b }; next_part(&p);) {
-        index_times(k, times_of(p.points, p.n));
-        for (size_t i = 0; i < p.n; i++)
-            if (!is_known(k, &p.points[i], UINT64_MAX))
-                keep(&p, i, 1);
-    }
-}
-
-/* ---- copies: the head, the pieces and the streams as they are in memory ---- */
-
-void kap_known_write(const struct kap_known *k, struct kap_buf *out)
-{
-    struct head head = k->is;
-    head.npieces = k->npieces;
-    head.nstreams = k->streams.n;
-    head.streams_cap = k->streams.cap;
-    kap_buf_addn(out, &head, sizeof head);
-    for (size_t i = 0; i < k->npieces; i++)
-        kap_buf_addn(out, k->pieces[i], offsetof(struct records, hash) + k->pieces[i]->n * sizeof(uint64_t));
-    kap_buf_addn(out, k->streams.v, k->streams.n * sizeof *k->streams.v);
-}
-
-static bool take(struct kap_str *from, void *to, size_t n)
-{
-    if (from->n < n)
-        return false;
-    memcpy(to, from->p, n);
-    *from = kap_strn(from->p + n, from->n - n);
-    return true;
-}
-
-static bool read_pieces(struct kap_known *k, struct kap_str *from)
-{
-    while (k->npieces < k->is.npieces) {
-        struct records *p = add_piece(k);
-        const bool is_last = k->npieces == k->is.npieces;
-        if (!take(from, p, offsetof(struct records, hash)) || p->n > RECORDS || (!is_last && p->n < RECORDS) ||
-            p->first != k->pieces[0]->first + (k->npieces - 1) * RECORDS ||
-            (is_last && p->first + p->n != k->is.next) || !take(from, p->hash, p->n * sizeof *p->hash))
-            return false;
-        p->indexed = 0;
-    }
-    return true;
-}
-
-static bool read_streams(struct kap_known *k, struct kap_str from)
-{
-    const size_t n = from.n / sizeof(struct kap_stream);
-    if (from.n % sizeof(struct kap_stream) || n != k->is.nstreams || n > k->is.streams_cap ||
-        k->is.streams_cap > 2 * (n + AT_A_TIME))
-        return false;
-    KAP_AUTO_FREE struct kap_stream *v = KAP_ARRAY(struct kap_stream, n + 1);
-    memcpy(v, from.p, from.n);
-    kap_streams_set(&k->streams, v, n, k->is.streams_cap);
-    return true;
-}
-
-struct kap_known *kap_known_read(struct kap_str bytes)
-{
-    struct kap_known *k = KAP_NEW(struct kap_known);
-    if (take(&bytes, &k->is, sizeof k->is) && read_pieces(k, &bytes) && read_streams(k, bytes))
-        return k;
-    kap_known_free(k);
-    return NULL;
+    if (kap_known_put_newest(k, p, 1, tally.position_ns) == 0)
+        append(k, p, 1, tally.position_ns);
+    if (tally.count == 1 && !tally.has_origin)
+        return;
+    struct records *last = k->pieces[k->npieces - 1];
+    KAP_GROW(last->notes, last->notes_cap, last->nnotes + 1);
+    last->notes[last->nnotes++] = (struct note){ tally.position_ns, tally.count, (uint16_t)(last->n - 1),
+                                                 tally.has_origin };
 }

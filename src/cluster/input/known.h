@@ -1,17 +1,18 @@
-/* The points that a cluster has had. With them each point counts once, however often and wherever it arrives.
+/* The points that a cluster has had, and how often it has counted each. With them it recognises copies (marks.h).
  *
- * A point is known by its hash, for KAP_KNOWN_NS and up to a number of points. A point that is dated before those is known
- * if its stream had no gap since (cluster/input/streams.h). The result depends only on the points and their positions, so
- * members that read the same entries leave out the same points.
- * Ownership: the caller's. Threads: one at a time. */
+ * A point is known by its hash, for KAP_KNOWN_NS and up to a number of points. Any other point counts. The result depends only on
+ * the entries, so members that read the same entries leave out the same points.
+ * Ownership: the caller's. Threads: one at a time, also for searches. */
 #ifndef KAP_CLUSTER_INPUT_KNOWN_H
 #define KAP_CLUSTER_INPUT_KNOWN_H
 
-#include "base/data/line.h"
 #include "base/duration.h"
+#include "cluster/input/hashes.h"
 
 #define KAP_KNOWN_NS (15 * KAP_MINUTE)
-enum { KAP_KNOWN_POINTS = 4 << 20 }; /* 8 bytes each; the index of late points takes 11 to 22 more */
+/* A record has 8 bytes, and 16 more for a repeated point; the index of late points takes 11 to 22 more. A looped point has two
+ * records. With 5 points a second and host they last for KAP_KNOWN_NS up to 930 hosts, and for 84 s with 10,000. */
+enum { KAP_KNOWN_POINTS = 4 << 20 };
 
 struct kap_known;
 
@@ -19,16 +20,54 @@ struct kap_known;
 struct kap_known *kap_known_new(size_t most_points, int64_t since_ns);
 void kap_known_free(struct kap_known *k); /* NULL is fine */
 
-/* Both remove the known points from a batch. The first one records the others; equal points within the batch all stay. */
-void kap_known_add(struct kap_known *k, struct kap_line_batch *b, int64_t position_ns);
-void kap_known_remove_from(struct kap_known *k, struct kap_line_batch *b);
+/* ---- the points of an entry ---- */
+
+struct kap_known_entry {
+    int64_t position_ns;
+    struct kap_mark *marks; /* one for each point, and they are removed with their points; NULL: all are zeros */
+    enum kap_hash_version version;
+    bool
+        is_resent; /* Its member has left a view since, whose log may have it. So no point counts regardless of its number. */
+    bool is_counted; /* Its points are from the input log, so none is a copy. */
+};
+
+/* Both remove the copies from a batch. The first one records the others. No point is a copy of another one in its batch. */
+void kap_known_add(struct kap_known *k, struct kap_line_batch *b, const struct kap_known_entry *e);
+void kap_known_remove_from(struct kap_known *k, struct kap_line_batch *b, const struct kap_known_entry *e);
+
+struct kap_known_exchange {      /* of the points of an input log, which has no marks */
+    struct kap_known *from, *to; /* of the log's member, and of the receiver */
+    struct kap_known *passed;    /* NULL at first; the caller frees it */
+};
+
+/* Keeps each point as often as the receiver lacks it, over all batches of the exchange. Returns their marks, which the caller frees. */
+struct kap_mark *kap_known_keep_missing(struct kap_known_exchange *x, struct kap_line_batch *b);
+
+/* ---- single records ---- */
+
+struct kap_tally {
+    uint64_t number;     /* of the latest record of the point; 0: there is none */
+    int64_t position_ns; /* of that record; 0 if `count` is 1 and `has_origin` is false */
+    uint32_t count;
+    bool has_origin; /* It was counted by kap_hash_key(). */
+};
+
+struct kap_tally kap_known_find(struct kap_known *k, const struct kap_arrival *p);
+void kap_known_put(struct kap_known *k, const struct kap_arrival *p, struct kap_tally tally); /* ignores `number` */
+/* Records the first points, as long as each is later than all others of its stream. Returns how many these are. */
+size_t kap_known_put_newest(struct kap_known *k, const struct kap_arrival *points, size_t n, int64_t position_ns);
+uint64_t kap_known_get_next_number(const struct kap_known *k);
+void kap_known_forget_before(struct kap_known *k, int64_t position_ns);
 
 int64_t kap_known_since(const struct kap_known *k); /* it has the hashes of all points after this position */
 void kap_known_note_gap(struct kap_known *k, int64_t position_ns); /* it may lack points up to this position */
 size_t kap_known_bytes(const struct kap_known *k);
 
-/* A copy for another member, or for the next process: a change of its layout needs a new format in recall.c. Reading returns NULL if it is damaged. */
-void kap_known_write(const struct kap_known *k, struct kap_buf *out);
-struct kap_known *kap_known_read(struct kap_str bytes);
+/* ---- for another member, or for the next process ---- */
+
+enum kap_known_format { KAP_KNOWN_FORMAT_1 = 1 /* of protocol 5; it has no counts */, KAP_KNOWN_FORMAT = 2 };
+
+void kap_known_write(const struct kap_known *k, enum kap_known_format format, struct kap_buf *out);
+struct kap_known *kap_known_read(struct kap_str bytes); /* of either format; NULL: it is damaged */
 
 #endif

@@ -39,6 +39,12 @@ static int64_t time_of_missed(const struct order_response *r, int64_t position_n
     return position_ns > r->complete_after_ns ? position_ns : position_ns - (r->position_ns - r->clock_ns);
 }
 
+static void end_exchange(struct order_merge *m)
+{
+    kap_known_free(m->exchange.passed);
+    m->exchange = (struct kap_known_exchange){ 0 };
+}
+
 static void apply_missed(struct kap_order *o, struct order_response *r, const struct kap_entry_time *first)
 {
     const int64_t since_ns = kap_known_since(o->known);
@@ -75,7 +81,9 @@ void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first)
     continue_log(o, &response, first);
     if (m->theirs) {
         kap_handover_stop_replicas(o->handover);
+        m->exchange = (struct kap_known_exchange){ .from = m->theirs, .to = o->known };
         apply_missed(o, &response, first);
+        end_exchange(m);
     } else {
         o->gaps++;
         order_sent_all_again(o);
@@ -95,10 +103,12 @@ static void on_committed(void *order, enum kap_status status, const char *why)
 static bool propose_unknown(void *order, int64_t position_ns, struct kap_line_batch *b)
 {
     struct kap_order *o = order;
-    kap_known_remove_from(o->merge.theirs, b);
+    kap_lock(&o->known_lock);
+    KAP_AUTO_FREE struct kap_mark *marks = kap_known_keep_missing(&o->merge.exchange, b);
+    kap_unlock(&o->known_lock);
     if (b->n > 0) {
         o->merge.unanswered++;
-        order_send_again(o, b, on_committed);
+        order_send_again(o, b, KAP_STEAL(marks), on_committed);
     }
     return true;
 }
@@ -117,7 +127,9 @@ static void use_theirs(struct kap_order *o)
         order_drop_former(m);
     /* The journal of an older release lacks points that its tasks have had, so these would seem unknown and count twice. */
     const int64_t apart_ns = KAP_MAX(m->apart_ns, o->paused_at_ns);
+    m->exchange = (struct kap_known_exchange){ .from = o->known, .to = m->theirs };
     order_read_log(o, KAP_MAX(apart_ns, kap_known_since(m->theirs)), INT64_MAX, propose_unknown, o);
+    end_exchange(m);
     order_sent_all_again(o);
     kap_lock(&o->known_lock);
     m->former[m->nformer++] = o->known;

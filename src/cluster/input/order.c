@@ -13,7 +13,6 @@
 
 #define UNCOMMITTED_NS \
     (15 * KAP_S) /* Members may differ in the input of this time before they notice that they have parted. */
-#define ADDED_NS (2 * KAP_S) /* A point reaches two servers within this time, one before and one after they have met. */
 #define LAST_WRITES_NS KAP_S /* at a stop */
 
 /* ---- members and views ---- */
@@ -142,7 +141,7 @@ void kap_order_members(struct kap_order *o, const struct kap_member_life *member
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     size_t npeers = 0;
-    bool has_older = false;
+    bool has_older = false, omits_trailers = false;
     for (size_t i = 0; i < n && npeers < KAP_COUNT(peers); i++) {
         if (kap_str_is(members[i].id, o->opts.self))
             continue;
@@ -150,13 +149,15 @@ void kap_order_members(struct kap_order *o, const struct kap_member_life *member
         snprintf(p->id, sizeof p->id, "%.*s", KAP_STR_ARG(members[i].id));
         p->linked = members[i].linked;
     }
-    set_members(o, peers, npeers, kap_engine_position(o->opts.engine) - ADDED_NS);
+    set_members(o, peers, npeers, kap_engine_position(o->opts.engine) - ORDER_SPREAD_NS);
     for (size_t i = 0; i < npeers; i++) {
         const unsigned protocol = peers[i].linked ? kap_peers_protocol(o->opts.peers, peers[i].id) : 0;
+        omits_trailers |= protocol && protocol < KAP_RPC_PROTOCOL_MARKS;
         kap_lock(&o->lock);
         has_older |= o->members[i].is_older = protocol && protocol < KAP_RPC_PROTOCOL_ONE_LOG;
         kap_unlock(&o->lock);
     }
+    order_omit_trailers(o, omits_trailers);
     await_older(o, has_older);
 }
 
@@ -196,6 +197,7 @@ static void on_entry(void *order, const struct kap_delivery_entry *e)
     if (!o->has_all_responses) /* This is done once, as each join fetches the missed responses. */
         order_store_responses_from(o, o->loaded_from_ns ? o->loaded_from_ns : e->position_ns);
     o->has_all_responses = true;
+    order_note_entry(o, e);
     struct order_item *item = order_item_new(ITEM_ENTRY, e->bytes);
     item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns, order_is_brought(e->bytes) };
     item->digest = e->digest;
@@ -208,8 +210,10 @@ static void on_step(void *order, enum kap_delivery_step step)
     const bool has_merged = order_is_in_step(o);
     const unsigned epoch = ++o->epoch;
     note_view(o, has_merged);
-    if (step == KAP_DELIVERY_LEFT)
+    if (step == KAP_DELIVERY_LEFT) {
+        order_flag_resent(o);
         return;
+    }
     struct order_item *item = order_item_new(step == KAP_DELIVERY_JOINED ? ITEM_JOINED : ITEM_BEGAN, KAP_STR(""));
     item->epoch = epoch;
     order_queue(o, item);
@@ -218,6 +222,8 @@ static void on_step(void *order, enum kap_delivery_step step)
 static void on_answer(void *order, struct kap_delivery_write *w, bool is_committed)
 {
     struct order_write *write = (struct order_write *)(void *)w;
+    if (order_remove_trailer(order, write) && is_committed && !write->has_entry)
+        order_count_copies(order, w->bytes, write->points);
     if (!is_committed) {
         order_answer(order, write, false);
         return;
@@ -326,6 +332,7 @@ void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w)
     kap_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)o->sent);
     kap_stat(w, KAP_STAT_COUNTER, "received", (int64_t)o->received);
     kap_stat(w, KAP_STAT_COUNTER, "repeated", (int64_t)o->repeated);
+    kap_stat(w, KAP_STAT_COUNTER, "copies", (int64_t)o->copies.points);
     kap_stat(w, KAP_STAT_COUNTER, "gaps", (int64_t)o->gaps);
     kap_stat(w, KAP_STAT_COUNTER, "not_answered", 0);
     kap_stat(w, KAP_STAT_COUNTER, "fell_behind", (int64_t)o->joins);
@@ -342,7 +349,12 @@ enum kap_status kap_order_new(const struct kap_order_options *options, struct ka
     struct kap_order *o = *ret = KAP_NEW(struct kap_order);
     o->opts = *options;
     o->delivery = kap_alerts_delivery(options->alerts);
+    o->clock = kap_engine_clock(options->engine);
     o->epoch = 1;
+    o->process = kap_random_system_seed();
+    o->copies.by_database = kap_map_new();
+    kap_random_seed(&o->random, o->process);
+    TAILQ_INIT(&o->proposed);
     kap_mutex_init(&o->lock, "input/order");
     kap_mutex_init(&o->known_lock, "input/order:known");
     pthread_cond_init(&o->has_items, NULL);
@@ -417,7 +429,9 @@ void kap_order_free(struct kap_order *o)
         next = o->items->next;
         kap_free(o->items);
     }
-    kap_map_free(o->forwarded);
+    order_free_by_database(o->databases);
+    order_free_by_database(o->copies.by_database);
+    kap_known_free(o->arrivals.table);
     sem_destroy(&o->room);
     pthread_cond_destroy(&o->has_room);
     pthread_cond_destroy(&o->has_items);

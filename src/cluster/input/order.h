@@ -1,5 +1,5 @@
 /* One order of input for all members. Writes become entries of the replicated log (protocol/delivery/input.h). A thread
- * reads the entries, leaves out the points that are known (cluster/input/known.h), and passes the others to the engine.
+ * reads the entries, leaves out the copies of known points (cluster/input/known.h), and passes the others to the engine.
  * A server without other members does not use any of this.
  * Ownership: owned by the daemon; options are borrowed. Threads: as each function says. */
 #ifndef KAP_CLUSTER_INPUT_ORDER_H

@@ -1,8 +1,10 @@
 /* What the files of cluster/input share:
  *   order      members and views, on the loop        writes     from any thread to the replicated log
  *   apply      the thread that reads the entries     merge      what that thread does after this member has joined a view
- *   forwarded  the databases behind a balancer       responses  those of external systems, on the disk
- *   requests   to another member, for its input      recall     the known points after a start */
+ *   databases  the settings of databases             responses  those of external systems, on the disk
+ *   requests   to another member, for its input      recall     the known points after a start
+ *   tickets    the marks of a write's points         trailers   these marks in an entry
+ *   copies     what users learn about copies */
 #ifndef KAP_CLUSTER_INPUT_ORDER_IMPL_H
 #define KAP_CLUSTER_INPUT_ORDER_IMPL_H
 
@@ -10,7 +12,8 @@
 #include "base/data/binary.h"
 #include "base/lock.h"
 #include "base/map.h"
-#include "cluster/input/known.h"
+#include "base/random.h"
+#include "cluster/input/arrivals.h"
 #include "cluster/input/order.h"
 #include "protocol/delivery/input.h"
 #include "stream/engine/ordered.h"
@@ -23,12 +26,40 @@ enum { ORDER_PACKED = 1 /* else line protocol */, ORDER_OWN = 2 /* see struct ka
 enum { ORDER_BROUGHT = 16 }; /* see struct kap_entry_time */
 /* With this flag the entry has no points, and its time is the next run of a task: see kap_handover_change_is_due(). */
 enum { ORDER_CHANGE = 4 };
+enum { ORDER_TRAILER = 32 /* see trailers.c */, ORDER_RESENT = 64 /* see struct kap_known_entry */ };
+
+#define ORDER_SPREAD_NS (2 * KAP_S) /* A point that is written to several servers reaches them within this time. */
+
+struct order_trailer { /* zeros: the entry has none */
+    size_t size;
+    struct kap_str marks;
+    uint64_t sender, content;
+};
+
+struct order_origin { /* of a write */
+    bool is_subscription;
+    bool is_server; /* The server has made or scraped the points. */
+    const struct kap_loop_origin *loop;
+    kap_has_left_fn has_left; /* NULL: no client waits for a response */
+    void *ctx;
+};
+
+struct order_ticket {
+    struct kap_ticket points;
+    bool counts_once; /* Its points with a time are copies of any equal ones. */
+};
+
+struct order_dated { /* a recent line without a time */
+    uint64_t hash, sender;
+    int64_t position_ns;
+};
 
 struct order_client { /* waits for the writes into which its points were divided */
     kap_forwarded_fn done;
     void *ctx;
     _Atomic size_t left;
     _Atomic bool is_refused;
+    struct order_ticket ticket;
 };
 
 struct order_write {
@@ -36,6 +67,10 @@ struct order_write {
     struct kap_buf bytes;
     struct order_client *client; /* NULL: there is none */
     struct order_write *next;    /* on the way to the loop */
+    size_t points;
+    struct kap_mark_writer marks;
+    TAILQ_ENTRY(order_write) link; /* while it has a trailer */
+    bool has_entry;                /* False at its commit: the log has an equal write instead. */
 };
 
 struct order_item { /* for the thread that reads the entries */
@@ -69,6 +104,7 @@ enum { ORDER_MERGES = 4 };
 struct order_merge {
     struct kap_known *theirs; /* the known points of the view, up to the position `until_ns`; NULL: they are in use */
     int64_t until_ns, apart_ns;
+    struct kap_known_exchange exchange; /* while missed points are applied or own ones are brought; else zeros */
     /* Those that this member has used before, until the view has all of them. A merge may begin before that. */
     struct kap_known *former[ORDER_MERGES];
     size_t nformer;
@@ -83,6 +119,7 @@ struct kap_order {
     struct kap_order_options opts;
     struct kap_handover *handover;
     struct kap_delivery *delivery;
+    const struct kap_clock *clock; /* of the cluster */
 
     _Atomic bool has_members;
     _Atomic bool refuses;           /* forwarded databases, as this member is being removed */
@@ -97,6 +134,14 @@ struct kap_order {
     _Atomic int64_t merged_ns;      /* see kap_handover_feed.merged_position */
     _Atomic int64_t loaded_from_ns; /* see kap_handover_feed.loaded_responses */
     _Atomic uint64_t sent, received, repeated, refused, joins, gaps;
+    _Atomic int64_t recalled_ns; /* `arrivals` lacks the points up to this position */
+    uint64_t process;            /* a random number */
+
+    struct {
+        _Atomic uint64_t points;
+        struct kap_map *by_database;   /* of uint64_t; under `lock` */
+        struct order_dated dated[256]; /* by hash; the thread's own */
+    } copies;
 
     struct {             /* of the known points on the disk; see recall.c */
         int64_t gap_ns;  /* the end of the input log's latest gap before it was stored */
@@ -105,6 +150,9 @@ struct kap_order {
 
     /* The loop's own. */
     uint64_t views;
+    struct kap_random random;
+    TAILQ_HEAD(, order_write) proposed; /* the writes with a trailer */
+    bool omits_trailers;
     bool has_all_responses;   /* The input log records a position from which it has all responses. */
     bool is_closed, is_alone; /* alone: it has no members, but writes from the time when it had */
 
@@ -131,8 +179,19 @@ struct kap_order {
     size_t nmembers;
     kap_uuid view[KAP_MEMBERS_MAX];
     size_t nview;
-    struct kap_map *forwarded; /* names of databases */
+    struct kap_map *databases; /* of struct kap_database_settings */
+    struct kap_arrivals arrivals;
 };
+
+static inline int64_t order_read_clock(const struct kap_order *o)
+{
+    return kap_clock_wall(o->clock);
+}
+
+static inline struct kap_str order_get_database_name(const struct kap_line_batch *b)
+{
+    return kap_sym_str(b->points[0].series->family->source->db);
+}
 
 /* order.c; any thread */
 bool order_is_in_step(const struct kap_order *o);
@@ -145,8 +204,10 @@ bool order_is_linked(struct kap_order *o, const char *member);
 void order_put_source(struct kap_buf *out, const struct kap_source *source); /* Packed points follow it. */
 bool order_read_write(struct kap_str bytes, struct kap_write *ret);
 bool order_is_brought(struct kap_str bytes);
-struct kap_work order_work_on(struct kap_str bytes, uint64_t digest);                              /* of an entry */
-void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done); /* with `o` as ctx */
+struct kap_work order_work_on(struct kap_str bytes, uint64_t digest); /* of an entry */
+/* Takes the marks. `done` gets `o` as its context. */
+void order_send_again(struct kap_order *o, const struct kap_line_batch *b, struct kap_mark *marks,
+                      kap_forwarded_fn done);
 void order_sent_all_again(struct kap_order *o); /* newer writes may follow */
 bool order_await_looped(void *order);
 void order_tick(void *order);
@@ -189,7 +250,28 @@ void order_store_responses_from(struct kap_order *o, int64_t position_ns); /* 0:
 void order_store_response(void *order, uint64_t key, int64_t code);
 void order_load_responses(struct kap_order *o);
 
-/* forwarded.c */
+/* tickets.c; any thread but the loop's */
+void order_make_ticket(struct kap_order *o, const struct kap_line_batch *b, const struct order_origin *from,
+                       struct order_ticket *ret);
+void order_number_ticket(struct kap_order *o,
+                         struct order_ticket *ticket); /* Hold the lock until its writes are queued. */
+
+/* trailers.c; on the loop, except for the first one */
+struct order_trailer order_read_trailer(struct kap_str bytes);
+void order_add_trailer(struct kap_order *o, struct order_write *w);    /* before it is proposed; changes its digest */
+bool order_remove_trailer(struct kap_order *o, struct order_write *w); /* false: it has none */
+void order_omit_trailers(struct kap_order *o, bool omits);
+void order_flag_resent(struct kap_order *o); /* This member has left its view. */
+void order_note_entry(struct kap_order *o, const struct kap_delivery_entry *e);
+
+/* copies.c; the second one on the thread that reads the entries */
+void order_count_copies(struct kap_order *o, struct kap_str entry, size_t points);
+void order_watch_dated(struct kap_order *o, const struct kap_line_batch *b, const struct kap_known_entry *e,
+                       uint64_t sender);
+
+/* databases.c */
+struct kap_database_settings order_get_database(struct kap_order *o, struct kap_str database);
+void order_free_by_database(struct kap_map *map); /* with its values; NULL is fine */
 enum kap_status order_watch_databases(struct kap_order *o, struct kap_error *err);
 bool order_is_forwarded(struct kap_order *o, struct kap_str database);
 

@@ -9,7 +9,6 @@
 
 #define COPY KAP_STR("known-points")
 #define RETRY_NS (5 * KAP_S)
-enum { COPY_FORMAT = 1 }; /* of kap_known_write() */
 /* One gap may follow another. So each copy is followed by a pause of this many times its duration. */
 enum { PAUSE_FACTOR = 20 };
 
@@ -22,7 +21,7 @@ void order_read_log(struct kap_order *o, int64_t after_ns, int64_t until_ns,
 
 static bool recall(void *known, int64_t position_ns, struct kap_line_batch *b)
 {
-    kap_known_add(known, b, position_ns);
+    kap_known_add(known, b, &(struct kap_known_entry){ position_ns, .is_counted = true });
     return true;
 }
 
@@ -34,7 +33,7 @@ static bool store_copy(struct kap_order *o, int64_t gap_ns, bool has_stopped)
     const int64_t position_ns = o->applied_ns;
     const bool is_readable = o->known && (has_stopped || order_is_in_step(o));
     if (is_readable && gap_ns > kap_known_since(o->known))
-        kap_known_write(o->known, &copy);
+        kap_known_write(o->known, KAP_KNOWN_FORMAT, &copy);
     kap_unlock(&o->known_lock);
     if (copy.n == 0)
         return is_readable;
@@ -42,8 +41,8 @@ static bool store_copy(struct kap_order *o, int64_t gap_ns, bool has_stopped)
     struct kap_error err;
     const char *dir = o->opts.data_dir;
     const int64_t began_ns = kap_clock_mono(o->opts.clock);
-    const bool is_stored = kap_checkpoint_write(dir, COPY, COPY_FORMAT, kap_buf_str(&copy), position_ns, &temporary,
-                                                &err) == KAP_OK &&
+    const bool is_stored = kap_checkpoint_write(dir, COPY, KAP_KNOWN_FORMAT, kap_buf_str(&copy), position_ns,
+                                                &temporary, &err) == KAP_OK &&
                            kap_checkpoint_commit(dir, COPY, temporary, &err) == KAP_OK;
     const int64_t now_ns = kap_clock_mono(o->opts.clock);
     o->copy.next_ns = now_ns + (is_stored ? PAUSE_FACTOR * (now_ns - began_ns) : RETRY_NS);
@@ -80,8 +79,12 @@ static struct kap_known *load_copy(struct kap_order *o, int64_t after_ns, int64_
     struct kap_error err;
     bool is_other_format;
     const char *dir = o->opts.data_dir;
-    const enum kap_status st = o->opts.log ? kap_checkpoint_read(dir, COPY, COPY_FORMAT, &copy, &is_other_format, &err)
-                                           : KAP_ENOTFOUND;
+    enum kap_status st = o->opts.log ? kap_checkpoint_read(dir, COPY, KAP_KNOWN_FORMAT, &copy, &is_other_format, &err)
+                                     : KAP_ENOTFOUND;
+    if (st == KAP_OK && is_other_format) {
+        kap_buf_reset(&copy);
+        st = kap_checkpoint_read(dir, COPY, KAP_KNOWN_FORMAT_1, &copy, &is_other_format, &err);
+    }
     if (st != KAP_OK && st != KAP_ENOTFOUND)
         kap_log(KAP_LOG_WARN, "cluster", "cannot read the hashes of recent points", kap_kv_s("err", err.msg));
     if (st != KAP_OK || is_other_format || !kap_checkpoint_position(dir, COPY, ret_position_ns) ||
@@ -119,6 +122,8 @@ void order_recall_points(struct kap_order *o, int64_t position_ns)
     kap_lock(&o->known_lock);
     kap_known_free(o->known);
     o->known = known;
+    /* A process that was killed has not logged its last points. */
+    o->recalled_ns = last_ns ? KAP_MIN(last_ns + ORDER_SPREAD_NS, position_ns) : position_ns;
     o->applied_ns = KAP_MAX(o->applied_ns, last_ns);
     kap_unlock(&o->known_lock);
 }

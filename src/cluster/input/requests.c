@@ -1,6 +1,7 @@
 /* A member that has joined a view asks another one for the known points, and for the points since both parted.
  *
- *   request   kind, needs_all, position at which both parted, position to reach, last position that is wanted
+ *   request   kind, needs_all, position at which both parted, position to reach, last position that is wanted,
+ *             and from protocol 6 on the latest format of known points that the member reads
  *   response  position, time of that entry, position at which both parted, has_all, complete_after, known points,
  *             and entries with positions
  *
@@ -17,6 +18,7 @@ enum { KIND_MERGE = 0, KIND_MAX = 1 };
 
 struct request {
     bool needs_all;
+    enum kap_known_format format;
     int64_t apart_ns, position_ns, until_ns;
 };
 
@@ -66,6 +68,7 @@ static bool read_request(struct kap_str bytes, struct request *ret)
     ret->apart_ns = kap_get_i64(&in, "apart");
     ret->position_ns = kap_get_i64(&in, "position");
     ret->until_ns = kap_get_i64(&in, "until");
+    ret->format = in.in.n && kap_get_u64(&in, "format") >= KAP_KNOWN_FORMAT ? KAP_KNOWN_FORMAT : KAP_KNOWN_FORMAT_1;
     return !in.bad && kind <= KIND_MAX;
 }
 
@@ -96,7 +99,7 @@ enum kap_status order_give_input(void *order, struct kap_str to, struct kap_str 
     kap_lock(&o->known_lock);
     const enum kap_status st = check_request(o, to, &r, &has, err);
     if (st == KAP_OK)
-        kap_known_write(o->known, &known);
+        kap_known_write(o->known, r.format, &known);
     kap_unlock(&o->known_lock);
     KAP_TRY(st);
     struct entries e = { 0 };
@@ -132,6 +135,7 @@ static enum kap_status ask_member(struct kap_order *o, const char *id, const str
     kap_add_i64(&request, member.apart_ns);
     kap_add_i64(&request, r->position_ns);
     kap_add_i64(&request, r->until_ns);
+    kap_add_u64(&request, KAP_KNOWN_FORMAT);
     kap_buf_reset(&ret->bytes);
     KAP_TRY(kap_handover_take_input(o->handover, id, r->position_ns, kap_buf_str(&request), &ret->bytes, &err));
     struct kap_reader in = { .in = kap_buf_str(&ret->bytes) };

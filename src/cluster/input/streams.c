@@ -62,31 +62,6 @@ void kap_streams_reserve(struct kap_streams *t, size_t more, uint32_t oldest)
     kap_streams_set(t, t->v, kept, (kept + more) * 3 / 2);
 }
 
-/* A step that is more than two and a half times the one before or after is a gap. An agent may skip one interval. */
-static inline void add_newest(struct kap_stream *s, int64_t time_ns, uint64_t number)
-{
-    const uint64_t step = (uint64_t)time_ns - (uint64_t)s->newest_ns, before = (uint64_t)s->step_ns;
-    const bool is_first = s->newest_ns == INT64_MIN;
-    if (is_first || (before && step / 5 * 2 > before)) {
-        s->since_ns = time_ns;
-        s->since_number = number;
-    } else if (before / 5 * 2 > step) {
-        s->since_ns = s->newest_ns;
-        s->since_number = number;
-    }
-    s->step_ns = is_first ? 0 : (int64_t)step;
-    s->newest_ns = time_ns;
-}
-
-/* A single step may be a gap, as there is no other one to compare it with. */
-bool kap_stream_covers(const struct kap_stream *s, int64_t time_ns, uint64_t oldest)
-{
-    if (s->since_number >= oldest || time_ns < s->since_ns || time_ns > s->newest_ns)
-        return false;
-    const bool is_steady = (uint64_t)s->newest_ns - (uint64_t)s->since_ns > (uint64_t)s->step_ns;
-    return is_steady || time_ns == s->since_ns || time_ns == s->newest_ns;
-}
-
 size_t kap_streams_advance(struct kap_streams *t, const struct kap_arrival *points, size_t n, uint64_t number)
 {
     struct kap_stream *const v = t->v;
@@ -98,7 +73,7 @@ size_t kap_streams_advance(struct kap_streams *t, const struct kap_arrival *poin
         s->number = (uint32_t)(number + i);
         if (points[i].time_ns <= s->newest_ns)
             break;
-        add_newest(s, points[i].time_ns, number + i);
+        s->newest_ns = points[i].time_ns;
     }
     t->next = next;
     return i;

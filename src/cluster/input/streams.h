@@ -1,7 +1,6 @@
-/* The times of each stream of points, which is a series with one set of field names.
+/* The newest time of each stream of points, which is a series with one set of field names.
  *
- * A point that is later than all others of its stream is new, so most points need no search among the known ones. And the
- * times of a steady stream take no more room however long it is, so they are known when its points are forgotten.
+ * A point that is later than all others of its stream is new, so most points need no search among the known ones.
  * Streams with the same hash share an entry: some of their new points then look late, which costs a search.
  * Ownership: embedded by value; zeros are an empty table. Threads: one at a time. */
 #ifndef KAP_CLUSTER_INPUT_STREAMS_H
@@ -13,9 +12,6 @@ struct kap_stream {
     uint32_t hash;
     uint32_t number; /* of its latest point; the lower half */
     int64_t newest_ns;
-    int64_t step_ns;       /* between its two newest points; 0: it has only one */
-    int64_t since_ns;      /* the first point after its latest gap */
-    uint64_t since_number; /* of that point, or of the next one */
 };
 
 struct kap_streams {
@@ -35,7 +31,5 @@ void kap_streams_reserve(struct kap_streams *t, size_t more, uint32_t oldest);
  * is not later than all others of its stream. Returns the index of that point, or `n`. */
 size_t kap_streams_advance(struct kap_streams *t, const struct kap_arrival *points, size_t n, uint64_t number);
 const struct kap_stream *kap_streams_find(const struct kap_streams *t, uint32_t hash); /* NULL: it is not known */
-/* Whether the stream had no gap at that time, and has lost records since: those with numbers below `oldest` are gone. */
-bool kap_stream_covers(const struct kap_stream *s, int64_t time_ns, uint64_t oldest);
 
 #endif

@@ -41,12 +41,12 @@ void order_put_source(struct kap_buf *out, const struct kap_source *source)
 
 bool order_is_brought(struct kap_str bytes)
 {
-    return bytes.n && bytes.p[0] == (ORDER_PACKED | ORDER_BROUGHT);
+    return bytes.n && (bytes.p[0] & ORDER_BROUGHT);
 }
 
 bool order_read_write(struct kap_str bytes, struct kap_write *ret)
 {
-    struct kap_reader in = { .in = bytes };
+    struct kap_reader in = { .in = kap_strn(bytes.p, bytes.n - order_read_trailer(bytes).size) };
     const uint64_t flags = kap_get_u64(&in, "flags");
     *ret = (struct kap_write){ .packed = flags & ORDER_PACKED, .is_own = flags & ORDER_OWN, .is_ordered = true };
     ret->db = kap_get_bytes(&in, "database");
@@ -59,7 +59,10 @@ bool order_read_write(struct kap_str bytes, struct kap_write *ret)
 struct kap_work order_work_on(struct kap_str bytes, uint64_t digest)
 {
     struct kap_write w;
-    return (struct kap_work){ KAP_WORK_ENTRY, { order_read_write(bytes, &w) ? w.db : KAP_STR("") }, digest };
+    const struct order_trailer trailer = order_read_trailer(bytes);
+    return (struct kap_work){ KAP_WORK_ENTRY,
+                              { order_read_write(bytes, &w) ? w.db : KAP_STR("") },
+                              trailer.size ? trailer.content : digest };
 }
 
 /* ---- on the way to the loop ---- */
@@ -67,7 +70,17 @@ struct kap_work order_work_on(struct kap_str bytes, uint64_t digest)
 static void write_free(struct order_write *w)
 {
     kap_buf_done(&w->bytes);
+    kap_buf_done(&w->marks.bytes);
     kap_free(w);
+}
+
+static void close_ticket(struct kap_order *o, struct kap_ticket *t, bool is_committed)
+{
+    const bool is_confirmed = is_committed && !(t->has_left && t->has_left(t->ctx));
+    kap_lock(&o->lock);
+    kap_arrivals_close_ticket(&o->arrivals, t, is_confirmed);
+    kap_unlock(&o->lock);
+    kap_ticket_done(t);
 }
 
 void order_answer(struct kap_order *o, struct order_write *w, bool is_committed)
@@ -86,6 +99,7 @@ void order_answer(struct kap_order *o, struct order_write *w, bool is_committed)
     if (!c || --c->left > 0)
         return;
     o->refused += c->is_refused;
+    close_ticket(o, &c->ticket.points, !c->is_refused);
     c->done(c->ctx, c->is_refused ? KAP_ETIMEOUT : KAP_OK, NOT_COMMITTED);
     kap_free(c);
 }
@@ -108,6 +122,7 @@ void order_propose_all(void *order)
         if (!w->w.digest)
             w->w.digest = w->bytes.n ? kap_str_hash(w->w.bytes) : kap_random_system_seed();
         o->sent += w->bytes.n > 0;
+        order_add_trailer(o, w);
         kap_delivery_propose(o->delivery, &w->w);
     }
     if (!is_ended)
@@ -168,6 +183,7 @@ static struct order_write *take_points(struct kap_line_batch *rest, unsigned fla
         if (w->bytes.n <= ENTRY_BYTES || part.n == 1)
             break;
     }
+    w->points = part.n;
     rest->points += part.n;
     rest->n -= part.n;
     return w;
@@ -178,20 +194,29 @@ struct refusal { /* KAP_OK: there is none */
     const char *why; /* The client's response is made later, so this is a constant. */
 };
 
-/* After a refusal `done` is not called. */
+/* Under the lock. */
+static void mark_writes(struct kap_order *o, struct order_ticket *ticket, struct order_write *w)
+{
+    order_number_ticket(o, ticket);
+    for (const struct kap_mark *marks = ticket->points.marks; marks && w; marks += w->points, w = w->next)
+        kap_marks_append(&w->marks, marks, w->points);
+    kap_free(KAP_STEAL(ticket->points.marks));
+}
+
+/* Takes the ticket. After a refusal `done` is not called. */
 static struct refusal queue_points(struct kap_order *o, const struct kap_line_batch *b,
-                                   const struct kap_delivery_write *how, kap_forwarded_fn done, void *ctx)
+                                   const struct order_ticket *ticket, const struct kap_delivery_write *how,
+                                   kap_forwarded_fn done, void *ctx)
 {
     struct order_client *c = KAP_NEW(struct order_client);
     struct order_write *first = NULL, **end = &first;
     struct refusal refusal = { KAP_OK, "" };
     size_t points = b->n;
-    *c = (struct order_client){ .done = done, .ctx = ctx };
+    *c = (struct order_client){ .done = done, .ctx = ctx, .ticket = *ticket };
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
-        const size_t left = rest.n;
         struct order_write *w = *end = take_points(&rest, how->is_brought ? ORDER_BROUGHT : 0, &points);
         w->w = *how;
-        w->w.points = how->is_brought ? 0 : (uint32_t)(left - rest.n);
+        w->w.points = how->is_brought ? 0 : (uint32_t)w->points;
         w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
         const struct kap_work work = order_work_on(kap_buf_str(&w->bytes), w->w.digest);
         w->client = c;
@@ -204,6 +229,8 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
     kap_lock(&o->lock);
     if (refusal.status == KAP_OK && o->is_ended)
         refusal = (struct refusal){ KAP_ESTATE, "this member is stopping: try another one" };
+    if (refusal.status == KAP_OK)
+        mark_writes(o, &c->ticket, first);
     for (struct order_write *next; first; first = next) {
         next = first->next;
         if (refusal.status != KAP_OK)
@@ -212,8 +239,10 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
             add_write(o, first);
     }
     kap_unlock(&o->lock);
-    if (refusal.status != KAP_OK)
+    if (refusal.status != KAP_OK) {
+        kap_ticket_done(&c->ticket.points);
         kap_free(c);
+    }
     return refusal;
 }
 
@@ -237,24 +266,32 @@ const char *kap_order_get_refusal(struct kap_order *o, struct kap_str database)
 }
 
 void kap_order_send_input(struct kap_order *o, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done,
-                          void *done_ctx)
+                          kap_has_left_fn has_left, void *done_ctx)
 {
     const struct kap_line_batch *b = kap_input_points(in);
-    const struct kap_str db = kap_sym_str(b->points[0].series->family->source->db);
+    const struct kap_str db = order_get_database_name(b);
     const char *why = must_be_taken ? NULL : kap_order_get_refusal(o, db);
     const struct kap_delivery_write how = { .is_balanced = !must_be_taken && order_is_forwarded(o, db),
                                             .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
     const bool is_early = must_be_taken && is_answered_early(o, b);
+    struct order_ticket ticket;
+    if (!why)
+        order_make_ticket(
+            o, b, &(struct order_origin){ .is_subscription = must_be_taken, .has_left = has_left, .ctx = done_ctx },
+            &ticket);
     const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
-                                       : queue_points(o, b, &how, is_early ? ignore_answer : done, done_ctx);
+                                       : queue_points(o, b, &ticket, &how, is_early ? ignore_answer : done, done_ctx);
     if (refusal.status != KAP_OK || is_early)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
 }
 
-void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done)
+void order_send_again(struct kap_order *o, const struct kap_line_batch *b, struct kap_mark *marks,
+                      kap_forwarded_fn done)
 {
-    const struct refusal refusal = queue_points(o, b, &(struct kap_delivery_write){ .is_brought = true }, done, o);
+    const struct order_ticket ticket = { .points.marks = marks };
+    const struct refusal refusal = queue_points(o, b, &ticket, &(struct kap_delivery_write){ .is_brought = true }, done,
+                                                o);
     if (refusal.status != KAP_OK)
         done(o, refusal.status, refusal.why);
 }
@@ -283,23 +320,34 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
     struct kap_write has;
     if (last && !last->client && !last->w.patience_ns && last->bytes.n + w->body.n < ENTRY_BYTES &&
         order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own &&
-        last->w.is_looped == w->is_looped && kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
+        last->w.is_looped == (w->loop != NULL) && kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
         return last;
     struct kap_write head = *w;
     head.now_ns = kap_clock_wall(o->opts.clock);
     last = KAP_NEW(struct order_write);
-    last->w.is_looped = w->is_looped;
-    o->looped += w->is_looped;
+    last->w.is_looped = w->loop != NULL;
+    o->looped += w->loop != NULL;
     put_head(&last->bytes, w->is_own ? ORDER_OWN : 0, &head);
     add_write(o, last);
     return last;
 }
 
-static uint32_t count_lines(struct kap_str text)
+/* Returns the number of their points. */
+static size_t make_ticket_for_lines(struct kap_order *o, const struct kap_write *w, struct order_ticket *ret)
 {
-    uint32_t n = 1;
-    for (size_t i = 0; i + 1 < text.n; i++)
-        n += text.p[i] == '\n';
+    static const struct kap_line_batch no_points;
+    struct kap_write lines = *w;
+    struct kap_input *in = w->parsed;
+    struct kap_error err;
+    size_t n;
+    lines.is_ordered = true;
+    if (!in)
+        (void)kap_engine_parse(o->opts.engine, &lines, &in, &n, &err);
+    const struct kap_line_batch *b = in ? kap_input_points(in) : &no_points;
+    order_make_ticket(o, b, &(struct order_origin){ w->is_subscribed, w->is_own || w->is_scraped, w->loop }, ret);
+    n = b->n;
+    if (!w->parsed)
+        kap_input_free(in);
     return n;
 }
 
@@ -308,7 +356,8 @@ enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write
 {
     if (w->body.n > POINT_BYTES)
         return kap_fail(err, KAP_ELIMIT, "in a cluster a scrape or a message may have 24 MiB at most");
-    const uint32_t points = w->is_own ? 0 : count_lines(w->body);
+    struct order_ticket ticket;
+    const size_t points = make_ticket_for_lines(o, w, &ticket);
     kap_lock(&o->lock);
     while (may_wait && o->write_bytes >= LINES_BYTES && !o->is_ended)
         kap_cond_wait(&o->has_room, &o->lock);
@@ -316,12 +365,16 @@ enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write
     const char *why_not = o->is_ended ? "the server is stopping" : "too many points are waiting for the other members";
     if (is_taken) {
         struct order_write *to = write_for(o, w);
-        to->w.points += points;
+        order_number_ticket(o, &ticket);
+        kap_marks_append(&to->marks, ticket.points.marks, points);
+        to->points += points;
+        to->w.points += w->is_own ? 0 : (uint32_t)points;
         kap_buf_add(&to->bytes, w->body);
         kap_buf_addc(&to->bytes, '\n');
         o->write_bytes += w->body.n + 1;
     }
     kap_unlock(&o->lock);
+    kap_ticket_done(&ticket.points);
     return is_taken ? KAP_OK : kap_fail(err, KAP_ELIMIT, "%s", why_not);
 }
 

@@ -12,20 +12,41 @@ struct kap_order;
 /* What the client gets: KAP_OK when the write is committed and the tasks of this member have it, KAP_ELIMIT if a point is too
  * large, KAP_EINVAL if the write is quarantined, else a reason to try again. `why` is a constant. Called on any thread. */
 typedef void (*kap_forwarded_fn)(void *ctx, enum kap_status status, const char *why);
+/* Whether the client has stopped waiting for its response. Called on any thread, until kap_forwarded_fn is. */
+typedef bool (*kap_has_left_fn)(void *ctx);
 
 bool kap_order_has_members(struct kap_order *o); /* false: points go straight to the engine */
 /* Why the clients of that database are to use another member, as a constant; NULL: they are not. */
 const char *kap_order_get_refusal(struct kap_order *o, struct kap_str database);
 /* Takes input that was parsed with kap_write.is_ordered. `must_be_taken`: its client does not repeat writes. */
 void kap_order_send_input(struct kap_order *o, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done,
-                          void *done_ctx);
+                          kap_has_left_fn has_left, void *done_ctx);
 /* For line protocol with times in nanoseconds, whose sender gets no answer. KAP_ELIMIT: too many lines wait, and
  * `may_wait` is false. */
 enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write *w, bool may_wait,
                                      struct kap_error *err);
-/* The databases whose clients can use another member, so that a minority refuses their writes. */
-void kap_order_each_database(struct kap_order *o, void (*fn)(void *ctx, struct kap_str database),
-                             void *ctx); /* in byte order */
-enum kap_status kap_order_set_database(struct kap_order *o, struct kap_str database, bool on, struct kap_error *err);
+/* The points of that database that this member has left out as copies since its start. */
+uint64_t kap_order_get_copies(struct kap_order *o, struct kap_str database);
+
+enum kap_equal_points {
+    KAP_EQUAL_POINTS_AUTO, /* see cluster/input/arrivals.h */
+    KAP_EQUAL_POINTS_EACH, /* Each write counts, except for those of subscriptions. */
+    KAP_EQUAL_POINTS_ONCE, /* They count once, and so do lines without a time that are written to several members. */
+    KAP_EQUAL_POINTS_RULES,
+};
+extern const char *const kap_equal_points_names[KAP_EQUAL_POINTS_RULES];
+bool kap_equal_points_parse(const char *name, enum kap_equal_points *ret); /* false also for NULL */
+
+struct kap_database_settings { /* zeros are the defaults */
+    bool forwards;             /* Its clients can use another member, so a minority refuses their writes. */
+    enum kap_equal_points equal_points;
+};
+
+typedef void (*kap_database_fn)(void *ctx, struct kap_str database, struct kap_database_settings settings);
+/* Those with other settings than the defaults, in byte order. */
+void kap_order_each_database(struct kap_order *o, kap_database_fn fn, void *ctx);
+/* A setting that is NULL stays. */
+enum kap_status kap_order_set_database(struct kap_order *o, struct kap_str database, const bool *forwards,
+                                       const enum kap_equal_points *equal_points, struct kap_error *err);
 
 #endif

@@ -16,12 +16,13 @@ enum kap_status kap_intake_write(const struct kap_point_intake *in, const struct
     lines.is_ordered = true;
     const enum kap_status status = kap_engine_parse(in->engine, &lines, &input, n, err);
     const bool has_points = input != NULL;
-    kap_input_free(input);
+    lines.parsed = input;
     if (status != KAP_OK && has_points) { /* Each member would report the bad lines. */
         kap_engine_rewrite(in->engine, &lines, &good);
         lines.body = kap_buf_str(&good);
     }
-    if (has_points && lines.body.n > 0)
-        KAP_TRY(in->send_lines(in->cluster, &lines, true, err));
-    return status;
+    const enum kap_status sent = has_points && lines.body.n > 0 ? in->send_lines(in->cluster, &lines, true, err)
+                                                                : KAP_OK;
+    kap_input_free(input);
+    return sent == KAP_OK ? status : sent;
 }

@@ -142,7 +142,8 @@ static enum kap_status listen_to(struct kap_subscriptions *s, struct target *t, 
                                            .db = sub->db,
                                            .rp = sub->rp,
                                            .read_buffer_bytes = c->udp_read_buffer,
-                                           .buffer = c->udp_buffer };
+                                           .buffer = c->udp_buffer,
+                                           .is_subscription = true };
         struct kap_udp_socket *socket;
         KAP_TRY(kap_udp_open(s->opt.udp, &o, &socket, err));
         l = KAP_NEW(struct listener);

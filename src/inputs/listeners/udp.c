@@ -21,6 +21,7 @@ struct kap_udp_socket {
     int fd, port;
     char *bind, *db, *rp;
     const char *service;
+    bool is_subscription;
     kap_take_fn take;
     const void *protocol;
     bool lines;
@@ -169,6 +170,7 @@ static enum kap_status write_datagram(struct kap_udp *u, const struct datagram *
     const struct kap_write w = { .db = kap_str(s->db),
                                  .rp = kap_str(s->rp),
                                  .precision = KAP_STR("n"),
+                                 .is_subscribed = s->is_subscription,
                                  .body = s->take ? kap_buf_str(&taken.lines) : kap_strn(d->text, d->n) };
     const enum kap_status st = kap_intake_write(u->intake, &w, ret_points, &err);
     if (st == KAP_EINVAL)
@@ -349,6 +351,7 @@ enum kap_status kap_udp_open(struct kap_udp *u, const struct kap_udp_options *o,
     s->db = kap_strndup(o->db.p, o->db.n);
     s->rp = kap_strndup(o->rp.p, o->rp.n);
     s->service = s->stats.service = o->service ? o->service : "udp";
+    s->is_subscription = o->is_subscription;
     s->take = o->take;
     s->protocol = o->protocol;
     s->lines = o->lines;

@@ -28,6 +28,7 @@ struct kap_udp_options {
     kap_take_fn take;          /* NULL: it is line protocol */
     const void *protocol;      /* of take(); borrowed until the socket is closed */
     bool lines;                /* take() wants whole lines: the last one of a datagram may lack its end */
+    bool is_subscription;      /* of InfluxDB */
 };
 /* *ret is u's until kap_udp_close(). KAP_EIO: "listen udp :9100: Address already in use". */
 enum kap_status kap_udp_open(struct kap_udp *u, const struct kap_udp_options *options, struct kap_udp_socket **ret,

@@ -287,7 +287,7 @@ static void answered(struct kap_scraper *s, struct target *t, CURLcode code)
     add_own(t, "up", up, &taken.lines);
     add_own(t, "scrape_duration_seconds", seconds, &taken.lines);
     const struct kap_write w = {
-        .db = t->c->db, .rp = t->c->rp, .precision = KAP_STR("n"), .body = kap_buf_str(&taken.lines)
+        .db = t->c->db, .rp = t->c->rp, .precision = KAP_STR("n"), .body = kap_buf_str(&taken.lines), .is_scraped = true
     };
     if (kap_intake_write(s->opt.intake, &w, &n, &err) != KAP_OK)
         report_down(t, err.msg);

@@ -28,8 +28,9 @@ enum { KAP_IP_BYTES = 46 }; /* an IP address as text, and its end */
  *   3  the first builds of Kapacitor 0.2.0
  *   4  Kapacitor 0.2.0: forwarded writes are packed (base/data/packed.h)
  *   5  Kapacitor 0.3.0: the input is part of the delivery log. With older members only definitions and requests
- *      are exchanged */
-enum { KAP_RPC_PROTOCOL_MIN = 2, KAP_RPC_PROTOCOL_ONE_LOG = 5, KAP_RPC_PROTOCOL_MAX = 5 };
+ *      are exchanged
+ *   6  entries of the input have marks, which tell equal points from copies (cluster/input/trailers.c) */
+enum { KAP_RPC_PROTOCOL_MIN = 2, KAP_RPC_PROTOCOL_ONE_LOG = 5, KAP_RPC_PROTOCOL_MARKS = 6, KAP_RPC_PROTOCOL_MAX = 6 };
 /* The format of frames. */
 enum { KAP_RPC_VERSION = 1, KAP_RPC_HEADER_BYTES = 16, KAP_RPC_FRAME_BYTES = 32 << 20 };
 enum { KAP_RPC_PROGRAM_BYTES = 32 };

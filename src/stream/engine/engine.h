@@ -166,7 +166,6 @@ struct kap_write {
     size_t expected;          /* bytes of a body that is still being received; 0: not known */
     int64_t now_ns;           /* for lines without a time; 0: the clock's */
     bool is_own;              /* made by this server: no sign that data come */
-    bool is_looped;           /* then: by a task, whose state must not move before the cluster has this write */
     bool remote_write;        /* the body is no line protocol, but one of Prometheus (base/data/remote_write.h) */
     bool packed;              /* the body is no line protocol, but points of another member (base/data/packed.h) */
     bool is_ordered;          /* for or from an entry of a cluster: see stream/engine/ordered.h */
@@ -174,6 +173,10 @@ struct kap_write {
     /* See struct kap_line_options. */
     void (*bad_line)(void *ctx, size_t number, struct kap_str line, const char *why);
     void *bad_line_ctx;
+    /* The rest is for kap_order_send_lines(). */
+    bool is_scraped, is_subscribed;
+    const struct kap_loop_origin *loop; /* A task has made it, whose state must not move before the cluster has it. */
+    struct kap_input *parsed;           /* the points of the body, borrowed; NULL: it is not parsed yet */
 };
 
 /* Parses. A bad line costs itself alone: on failure the text is "unable to parse 'LINE': REASON" for each of them, and *ret holds the

@@ -215,7 +215,7 @@ static void node_json(struct kap_json *j, const struct kap_node_stats *st, const
 }
 
 enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, const struct kap_explain *asked,
-                                   kap_explain_fn add, struct kap_json *j, struct kap_error *err)
+                                   kap_explain_fn add, void *ctx, struct kap_json *j, struct kap_error *err)
 {
     struct gathered g = { .asked = asked };
     struct kap_task_stats stats;
@@ -230,7 +230,7 @@ enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, cons
             node_json(j, &stats.nodes[i], g.reasons[stats.nodes[i].node->index], &g.values);
         kap_json_array_end(j);
         if (add)
-            add(e, graph, j);
+            add(ctx, graph, j);
         if (g.filled_from_ns) {
             kap_json_key(j, "filled_from");
             kap_json_time(j, g.filled_from_ns);

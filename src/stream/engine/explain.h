@@ -10,7 +10,7 @@ struct kap_explain {     /* why did it alert, or not? */
     struct kap_why why;
 };
 
-typedef void (*kap_explain_fn)(struct kap_engine *e, const struct kap_graph *graph, struct kap_json *j);
+typedef void (*kap_explain_fn)(void *ctx, const struct kap_graph *graph, struct kap_json *j);
 
 /* Appends {"nodes":[..]}, parents before children. Of each: "node", "kind", "parents", "emits" (points or batches), "line" and
  * "character" of its call in the script, "in" and "out" (points, or whole batches), "dropped" [{"count","why"}] where each message
@@ -20,6 +20,6 @@ typedef void (*kap_explain_fn)(struct kap_engine *e, const struct kap_graph *gra
  * passed on by then; where nothing is known they are left out. add(), unless NULL, writes further members.
  * KAP_ENOTFOUND: the task does not execute. */
 enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, const struct kap_explain *asked,
-                                   kap_explain_fn add, struct kap_json *j, struct kap_error *err);
+                                   kap_explain_fn add, void *ctx, struct kap_json *j, struct kap_error *err);
 
 #endif

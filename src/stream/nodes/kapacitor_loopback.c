@@ -1,3 +1,4 @@
+#include "base/random.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/util.h"
@@ -14,6 +15,7 @@ struct state {
     const struct config *cfg;
     const struct kap_sym *db, *rp, *name; /* name NULL: it stays */
     struct kap_tag_buf tags;
+    struct kap_loop_origin origin;
 };
 
 static enum kap_status open_loopback(struct kap_node *n, void *state, struct kap_error *err)
@@ -25,6 +27,8 @@ static enum kap_status open_loopback(struct kap_node *n, void *state, struct kap
         if (kap_str_eq(g->dbrps[i].db, s->cfg->database) && kap_str_eq(g->dbrps[i].rp, s->cfg->retention_policy))
             return kap_fail(err, KAP_EINVAL, "loop detected on dbrp: \"%.*s\".\"%.*s\"", KAP_STR_ARG(g->dbrps[i].db),
                             KAP_STR_ARG(g->dbrps[i].rp));
+    s->origin.node = (uint32_t)(kap_str_hash(kap_node_task(n)) + (kap_str_hash(kap_str(kap_node_name(n))) >> 32));
+    s->origin.instance = kap_random_system_seed();
     s->db = kap_sym(s->cfg->database);
     s->rp = kap_sym(s->cfg->retention_policy);
     s->name = s->cfg->measurement.n ? kap_sym(s->cfg->measurement) : NULL;
@@ -52,7 +56,8 @@ static void write_point(struct kap_node *n, struct state *s, const struct kap_po
     } else {
         q.tags = kap_tags_ref(p->tags);
     }
-    if (services->loopback(services->ctx, &q, &err) == KAP_OK)
+    s->origin.cause_ns = kap_node_is_replaying(n) || kap_points_are_brought() ? 0 : kap_pinned_time();
+    if (services->loopback(services->ctx, &q, &s->origin, &err) == KAP_OK)
         kap_node_count(n, POINTS_WRITTEN, 1);
     else
         kap_node_error(n, p->group, "failed to write point over loopback: %s", err.msg);

@@ -72,7 +72,8 @@ static void no_unpublish(void *ctx, struct kap_str task, struct kap_str endpoint
 {
 }
 
-static enum kap_status no_loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
+static enum kap_status no_loopback(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
+                                   struct kap_error *err)
 {
     return KAP_OK;
 }

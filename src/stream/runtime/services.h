@@ -53,6 +53,12 @@ struct kap_scaled {
     struct kap_str name;
 };
 
+struct kap_loop_origin { /* by which a cluster tells the equal points of one node from those of its replicas */
+    uint32_t node;       /* a hash of the task's ID and the node's name */
+    uint64_t instance;   /* differs each time that the node is opened */
+    int64_t cause_ns;    /* No replica has made the point before this time of the cluster; 0: it is not known. */
+};
+
 struct kap_services {
     void *ctx;
     const struct kap_clock *clock;
@@ -91,7 +97,8 @@ struct kap_services {
     void (*unpublish)(void *ctx, struct kap_str task, struct kap_str endpoint);
 
     /* Writes points into the server's own input (kapacitorLoopback). Never waits. */
-    enum kap_status (*loopback)(void *ctx, const struct kap_point *p, struct kap_error *err);
+    enum kap_status (*loopback)(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
+                                struct kap_error *err);
 
     /* One HTTP request from a worker; waits for the answer up to the timeout (10 s when 0). */
     void (*http)(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);

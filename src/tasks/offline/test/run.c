@@ -314,7 +314,8 @@ static void on_http(void *ctx, const struct kap_http_request *req, struct kap_ht
     *ret = (struct kap_http_reply){ .status = 200, .body = kap_str(answer ? answer : "") };
 }
 
-static enum kap_status on_loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
+static enum kap_status on_loopback(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
+                                   struct kap_error *err)
 {
     kap_rig_loop(((const struct run *)ctx)->rig, p);
     return KAP_OK;

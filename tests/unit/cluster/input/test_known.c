@@ -1,5 +1,5 @@
-/* The points that a cluster has had: each one counts once, and none is taken for another one. */
-#include "cluster/input/known.h"
+/* The points that a cluster has had: copies are left out, and no point is taken for another one. */
+#include "cluster/input/arrivals.h"
 
 #include "base/mem.h"
 #include "seeded.h"
@@ -43,14 +43,14 @@ static const char *lines_that_stay(void)
 static const char *add(struct kap_known *k, int64_t position_ns, const char *lines)
 {
     parse(lines);
-    kap_known_add(k, &batch, position_ns);
+    kap_known_add(k, &batch, &(struct kap_known_entry){ position_ns });
     return lines_that_stay();
 }
 
 static const char *unknown(struct kap_known *k, const char *lines)
 {
     parse(lines);
-    kap_known_remove_from(k, &batch);
+    kap_known_remove_from(k, &batch, &(struct kap_known_entry){ 0 });
     return lines_that_stay();
 }
 
@@ -66,7 +66,7 @@ static void add_others(struct kap_known *k, int64_t position_ns, size_t n)
         kap_buf_addf(&lines, "other v=%zui %lld\n", number++, (long long)((position_ns - NOW_NS) / KAP_S));
     kap_buf_addc(&lines, '\0');
     parse(lines.p);
-    kap_known_add(k, &batch, position_ns);
+    kap_known_add(k, &batch, &(struct kap_known_entry){ position_ns });
 }
 
 /* Afterwards the hashes of all points so far are gone, and points up to NOW_NS + KAP_KNOWN_NS / 2 are old. */
@@ -85,7 +85,7 @@ static struct kap_known *make(void)
 static struct kap_known *copy_of(const struct kap_known *k)
 {
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-    kap_known_write(k, &bytes);
+    kap_known_write(k, KAP_KNOWN_FORMAT, &bytes);
     struct kap_known *copy = kap_known_read(kap_buf_str(&bytes));
     assert_non_null(copy);
     assert_int_equal(kap_known_since(copy), kap_known_since(k));
@@ -120,6 +120,7 @@ TEST(any_difference_makes_another_point)
         "cpu,host=a v=\"2\" 1\n",
         "cpu,host=a v=1,w=2 1\n",
         "cpu,host=a v=2,w=1 1\n",
+        "cpu,host=a v=-2,w=-1 1\n",
         "cpu,host=a v=1 0\n",
     };
     static struct kap_source others[2]; /* The cache of series refers to them. */
@@ -134,7 +135,7 @@ TEST(any_difference_makes_another_point)
             OK(kap_line_parse(parser, cache, sources[s], kap_str(lines[i % KAP_COUNT(lines)]),
                               &(struct kap_line_options){ .unit_ns = 1 }, &batch, &err),
                &err);
-            kap_known_add(k, &batch, NOW_NS);
+            kap_known_add(k, &batch, &(struct kap_known_entry){ NOW_NS });
             assert_int_equal(batch.n, i < KAP_COUNT(lines));
         }
     }
@@ -192,7 +193,6 @@ TEST(removing_records_nothing)
     kap_known_free(k);
 }
 
-/* In these two the first point is the earlier one of its stream, so that only its hash is known. */
 TEST(the_number_of_hashes_has_a_limit)
 {
     struct kap_known *k = kap_known_new((size_t)3 * PIECE, 7);
@@ -222,25 +222,24 @@ TEST(the_age_of_hashes_has_a_limit)
     kap_known_free(k);
 }
 
-TEST(old_points_of_a_steady_stream_stay_known)
+TEST(a_missing_point_of_a_steady_stream_counts_however_late_it_is)
 {
-    static const char steady[] = "cpu v=1 10\ncpu v=2 20\ncpu v=3 30\ncpu v=5 50\ncpu v=6 60\n"; /* One is skipped. */
     struct kap_known *k = make();
-    ALL_STAY(k, NOW_NS, steady);
+    ALL_STAY(k, NOW_NS, "cpu v=1 10\ncpu v=2 20\ncpu v=3 30\ncpu v=5 50\ncpu v=6 60\n");
     forget_hashes(k);
-    NONE_STAYS(k, LATER_NS, steady);
-    ALL_STAY(k, LATER_NS, "cpu v=1 0\ncpu w=2 20\ncpu,host=b v=2 20\ncpu v=7 70\n");
+    ALL_STAY(k, LATER_NS, "cpu v=4 40\ncpu v=9 20\n");
+    NONE_STAYS(k, LATER_NS, "cpu v=4 40\ncpu v=9 20\n");
     kap_known_free(k);
 }
 
-TEST(old_points_in_a_gap_are_new)
+TEST(changes_of_signs_do_not_cancel)
 {
     struct kap_known *k = make();
-    ALL_STAY(k, NOW_NS, "cpu v=1 10\ncpu v=1 20\ncpu v=1 30\ncpu v=1 100\ncpu v=1 110\ncpu v=1 120\n");
-    forget_hashes(k);
-    NONE_STAYS(k, LATER_NS, "cpu v=1 100\ncpu v=1 110\ncpu v=1 120\n");
-    ALL_STAY(k, LATER_NS, "cpu v=1 40\ncpu v=1 90\n");
-    NONE_STAYS(k, LATER_NS, "cpu v=1 40\ncpu v=1 90\n");
+    for (int i = 0; i < 800; i++) {
+        KAP_AUTO_FREE char *line = kap_asprintf("m x=%s%d.1,y=%s0.7,z=%s3%s 1\n", i & 1 ? "-" : "", i / 16,
+                                                i & 2 ? "-" : "", i & 4 ? "-" : "", i & 8 ? ",ok=true" : "");
+        ALL_STAY(k, NOW_NS, line);
+    }
     kap_known_free(k);
 }
 
@@ -257,18 +256,6 @@ TEST(a_point_that_is_dated_far_ahead_hides_no_others)
     kap_known_free(k);
 }
 
-TEST(the_first_step_of_a_stream_may_be_a_gap)
-{
-    struct kap_known *k = make();
-    ALL_STAY(k, NOW_NS, "cpu v=1 0\ncpu v=1 200\ncpu v=1 210\ncpu v=1 220\n");
-    ALL_STAY(k, NOW_NS, "mem v=1 0\nmem v=1 99999999\n");
-    forget_hashes(k);
-    NONE_STAYS(k, LATER_NS, "cpu v=1 200\ncpu v=1 210\ncpu v=1 220\nmem v=1 0\n");
-    ALL_STAY(k, LATER_NS, "cpu v=1 100\n");
-    ALL_STAY(k, LATER_NS, "mem v=1 100\n");
-    kap_known_free(k);
-}
-
 TEST(old_data_of_a_new_stream_may_come_in_any_order)
 {
     struct kap_known *k = make();
@@ -277,6 +264,153 @@ TEST(old_data_of_a_new_stream_may_come_in_any_order)
     ALL_STAY(k, LATER_NS, "cpu v=1 10\ncpu v=1 30\ncpu v=1 50\n");
     ALL_STAY(k, LATER_NS, "cpu v=1 20\ncpu v=1 40\ncpu v=2 50\ncpu v=1 60\ncpu v=1 60\n");
     NONE_STAYS(k, LATER_NS, "cpu v=1 10\ncpu v=1 20\ncpu v=2 50\n");
+    kap_known_free(k);
+}
+
+/* ---- marks ---- */
+
+static bool counts(struct kap_known *k, const char *line, struct kap_mark mark, bool is_resent)
+{
+    parse(line);
+    kap_known_add(k, &batch, &(struct kap_known_entry){ NOW_NS, &mark, .is_resent = is_resent });
+    return batch.n == 1;
+}
+
+TEST(a_point_of_the_server_counts_unless_its_write_is_resent)
+{
+    struct kap_known *k = make();
+    for (int i = 0; i < 4; i++)
+        assert_true(counts(k, "m v=1 1", (struct kap_mark){ i % 2 ? KAP_MARK_DATED : KAP_MARK_UNIQUE }, false));
+    assert_false(counts(k, "m v=1 1", (struct kap_mark){ KAP_MARK_DATED, 3 }, true));
+    assert_true(counts(k, "m v=1 1", (struct kap_mark){ KAP_MARK_DATED, 4 }, true));
+    kap_known_free(k);
+}
+
+TEST(looped_points_are_told_apart_by_origin_and_number)
+{
+    struct kap_known *k = make();
+    for (uint32_t i = 0; i < 12; i++)
+        assert_int_equal(counts(k, "m v=1 1", (struct kap_mark){ KAP_MARK_LOOPED, i % 3, i / 3 % 2 }, false), i < 6);
+    ALL_STAY(k, NOW_NS, "logged v=1 1\nlogged v=1 1\n");
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(counts(k, "logged v=1 1", (struct kap_mark){ KAP_MARK_LOOPED, i, 7 }, false), i == 2);
+    kap_known_free(k);
+}
+
+TEST(an_exchange_passes_a_point_as_often_as_it_is_missing)
+{
+    struct kap_known_exchange x = { make(), make() };
+    ALL_STAY(x.from, NOW_NS, "m v=1 1\nm v=1 1\nm v=1 1\nm v=1 1\nm v=1 1\n");
+    ALL_STAY(x.to, NOW_NS, "m v=1 1\nm v=1 1\n");
+    for (uint32_t i = 0; i < 5; i++) {
+        parse("m v=1 1");
+        KAP_AUTO_FREE struct kap_mark *marks = kap_known_keep_missing(&x, &batch);
+        assert_int_equal(batch.n, i < 3);
+        assert_true(batch.n == 0 || marks->earlier == 2 + i);
+    }
+    kap_known_free(x.from);
+    kap_known_free(x.to);
+    kap_known_free(x.passed);
+}
+
+static bool read_flag(void *flag)
+{
+    return *(bool *)flag;
+}
+
+/* Numbers the parsed points, and leaves their ticket open. Returns their marks as the members read them. */
+static struct kap_mark *receive_batch(struct kap_arrivals *member, struct kap_ticket *t, void *has_left)
+{
+    struct kap_mark_writer w = { 0 };
+    *t = (struct kap_ticket){ KAP_ARRAY(struct kap_arrival, batch.n), KAP_ARRAY(struct kap_mark, batch.n), batch.n,
+                              read_flag, has_left };
+    kap_hash_points(&batch, KAP_HASH_CURRENT, t->keys);
+    (void)kap_arrivals_find_repeats(member, t);
+    kap_arrivals_number_points(member, t, NOW_NS);
+    kap_marks_append(&w, t->marks, t->n / 2);
+    kap_marks_append(&w, t->marks + t->n / 2, t->n - t->n / 2);
+    struct kap_mark *marks = kap_marks_read(kap_buf_str(&w.bytes), batch.n);
+    kap_buf_done(&w.bytes);
+    return marks;
+}
+
+/* The first attempts fail: the member refuses them, or the client leaves. The log has each of them up to twice. */
+static size_t write_until_confirmed(struct kap_random *r, struct kap_known *k, struct kap_arrivals *member,
+                                    const char *lines)
+{
+    struct kap_ticket tickets[3];
+    const size_t attempts = 1 + kap_random_below(r, KAP_COUNT(tickets));
+    size_t counted = 0;
+    bool has_left = true;
+    for (size_t i = 0; i < attempts; i++) {
+        const bool is_last = i + 1 == attempts;
+        parse(lines);
+        KAP_AUTO_FREE struct kap_mark *marks = receive_batch(member, &tickets[i], &has_left);
+        for (size_t entries = is_last + kap_random_below(r, 3 - is_last); entries > 0; entries--) {
+            parse(lines);
+            if (marks)
+                memcpy(tickets[i].marks, marks, batch.n * sizeof *marks);
+            kap_known_add(k, &batch, &(struct kap_known_entry){ NOW_NS, marks ? tickets[i].marks : NULL });
+            counted += batch.n;
+        }
+        if (is_last || kap_random_below(r, 2))
+            kap_arrivals_close_ticket(member, &tickets[i], is_last);
+    }
+    for (size_t i = 0; i < attempts; i++)
+        kap_ticket_done(&tickets[i]);
+    return counted;
+}
+
+static void check_highest_counts(struct kap_random *r)
+{
+    enum { MEMBERS = 3, POINTS = 300 };
+    struct kap_arrivals members[MEMBERS] = { 0 };
+    size_t confirmed[MEMBERS][POINTS] = { 0 }, highest[POINTS] = { 0 };
+    struct kap_known *k = make();
+    for (int round = 0; round < 60; round++) {
+        KAP_AUTO_BUF struct kap_buf lines = { 0 };
+        const size_t m = kap_random_below(r, MEMBERS);
+        size_t expected = 0;
+        for (size_t n = 1 + kap_random_below(r, 600); n > 0; n--) {
+            const size_t p = kap_random_below(r, POINTS);
+            kap_buf_addf(&lines, "m,host=h%zu v=1 %zu\n", p % 7, p / 7);
+            expected += ++confirmed[m][p] > highest[p];
+            highest[p] = KAP_MAX(highest[p], confirmed[m][p]);
+        }
+        assert_int_equal(write_until_confirmed(r, k, &members[m], lines.p), expected);
+        if (round % 20 == 0) {
+            struct kap_known *copy = copy_of(k);
+            kap_known_free(k);
+            k = copy;
+        }
+    }
+    for (size_t m = 0; m < MEMBERS; m++)
+        kap_known_free(members[m].table);
+    kap_known_free(k);
+}
+
+TEST(a_point_counts_as_often_as_one_member_has_confirmed_it)
+{
+    for_seeds(4, check_highest_counts);
+}
+
+TEST(the_stored_points_of_protocol_5_are_recognised)
+{
+    static const uint64_t stored[] = { STORED }; /* by release 0.3.0 */
+    static const char lines[] = "cpu,host=a v=1,w=2i 1\nlog text=\"x\" 2\n";
+    struct kap_known *k = kap_known_read(kap_strn((const char *)stored, sizeof stored));
+    assert_non_null(k);
+    for (enum kap_known_format format = KAP_KNOWN_FORMAT_1; format <= KAP_KNOWN_FORMAT; format++) {
+        KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+        kap_known_write(k, format, &bytes);
+        assert_true(format == KAP_KNOWN_FORMAT || bytes.n == sizeof stored);
+        kap_known_free(k);
+        k = kap_known_read(kap_buf_str(&bytes));
+        NONE_STAYS(k, NOW_NS, lines);
+    }
+    ALL_STAY(k, NOW_NS, "cpu,host=a v=1,w=3i 1\n");
+    kap_known_add(k, &batch, &(struct kap_known_entry){ NOW_NS, .version = KAP_HASH_FORMER });
+    assert_int_equal(batch.n, 0);
     kap_known_free(k);
 }
 
@@ -364,13 +498,13 @@ static void check_while_forgetting(struct kap_random *r)
         const int64_t position_ns = NOW_NS + f.second * KAP_S;
         struct kap_line_point given[BATCH_MAX];
         memcpy(given, batch.points, f.n * sizeof *given);
-        kap_known_add(k, &batch, position_ns);
+        kap_known_add(k, &batch, &(struct kap_known_entry){ position_ns });
         for (size_t i = 0, next = 0; i < f.n; i++) {
             int64_t *added = &added_ns[f.v[i].second][f.v[i].host][f.v[i].value];
             const bool stays = next < batch.n && batch.points[next].first == given[i].first;
             if (*added > kap_known_since(k) && *added < position_ns)
                 assert_false(stays);
-            if (*added == 0 && given[i].time_ns > kap_known_since(k))
+            if (*added == 0)
                 assert_true(stays);
             *added = stays ? position_ns : *added;
             next += stays;
@@ -425,12 +559,12 @@ TEST(damaged_copies_are_refused)
 {
     /* These are the places of the next number, of the numbers of pieces and streams, and of the room for streams. Then
      * follow the first number and the size of the first piece. */
-    static const size_t counts[] = { 8, 32, 40, 50, 56, 88 };
+    static const size_t counts[] = { 40, 64, 72, 82, 88, 120 };
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
     struct kap_known *k = make();
     ALL_STAY(k, NOW_NS, "cpu v=1 1\nmem v=1 1\n");
     add_others(k, NOW_NS, PIECE);
-    kap_known_write(k, &bytes);
+    kap_known_write(k, KAP_KNOWN_FORMAT, &bytes);
     kap_known_free(k);
     for (size_t n = 0; n < bytes.n; n += n < 200 || n + 300 > bytes.n ? 1 : 97)
         assert_null(kap_known_read(kap_strn(bytes.p, n)));

@@ -338,7 +338,7 @@ static char *look_at(struct setting how, const char *script, struct kap_buf *tra
     kap_engine_untrace(e, KAP_STR("0"), trace);
     feed(e, LINES / 2, LINES);
     kap_json_init(&j, &b, false);
-    assert_int_equal(kap_engine_explain(e, KAP_STR("0"), NULL, NULL, &j, &err), KAP_OK);
+    assert_int_equal(kap_engine_explain(e, KAP_STR("0"), NULL, NULL, NULL, &j, &err), KAP_OK);
     kap_engine_free(e);
     kap_buf_reset(&gathered[0]);
     char *ret = kap_buf_take(&b);

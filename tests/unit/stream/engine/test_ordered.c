@@ -221,7 +221,7 @@ TEST(explain_adds_the_dropped_and_late_points_of_all_lanes)
     apply(m, 4000, lines.p);
     settle(m);
     kap_json_init(&j, &out, false);
-    OK(kap_engine_explain(m->engine, KAP_STR("t"), NULL, NULL, &j, &err), &err);
+    OK(kap_engine_explain(m->engine, KAP_STR("t"), NULL, NULL, NULL, &j, &err), &err);
     assert_non_null(strstr(out.p, "\"late\":[{\"count\":80,\"why\":\"it is older than the open window"));
     assert_non_null(strstr(out.p, "\"dropped\":[{\"count\":40,\"why\":\"the condition was false\"}]"));
     member_free(m);

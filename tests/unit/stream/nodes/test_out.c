@@ -59,7 +59,8 @@ static enum kap_status influxdb_create(void *ctx, struct kap_str cluster, struct
     return KAP_OK;
 }
 
-static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
+static enum kap_status loopback(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
+                                struct kap_error *err)
 {
     kap_buf_addf(&notes, "%s.%s.%s %lld\n", p->db->s, p->rp->s, p->name->s, (long long)p->time_ns);
     return KAP_OK;

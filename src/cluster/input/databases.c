@@ -1,0 +1,123 @@
+/* The settings of `kapacitor-ctl forwarding` and `equal-points`: definitions of the kind DATABASE. A database with the defaults has
+ * none. In a definition "forward" is true unless it is given. */
+#include "cluster/input/order_impl.h"
+
+#include "base/mem.h"
+#include "base/problems.h"
+
+#include <jansson.h>
+
+const char *const kap_equal_points_names[KAP_EQUAL_POINTS_RULES] = { "auto", "each", "once" };
+
+bool kap_equal_points_parse(const char *name, enum kap_equal_points *ret)
+{
+    for (int i = 0; name && i < KAP_EQUAL_POINTS_RULES; i++) {
+        if (kap_str_is_nocase(kap_str(name), kap_equal_points_names[i])) {
+            *ret = (enum kap_equal_points)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+struct listing {
+    kap_database_fn fn;
+    void *ctx;
+};
+
+static bool list_database(void *listing, struct kap_str id, struct kap_str text)
+{
+    const struct listing *l = listing;
+    json_t *json = json_loadb(text.p, text.n, 0, NULL);
+    struct kap_database_settings settings = { .forwards = !json_is_false(json_object_get(json, "forward")) };
+    (void)kap_equal_points_parse(json_string_value(json_object_get(json, "equal-points")), &settings.equal_points);
+    json_decref(json);
+    l->fn(l->ctx, id, settings);
+    return true;
+}
+
+static enum kap_status list_databases(struct kap_order *o, kap_database_fn fn, void *ctx)
+{
+    struct kap_error err;
+    return kap_definitions_each(o->opts.definitions, KAP_DEFINITION_DATABASE, list_database,
+                                &(struct listing){ fn, ctx }, &err);
+}
+
+void kap_order_each_database(struct kap_order *o, kap_database_fn fn, void *ctx)
+{
+    (void)list_databases(o, fn, ctx);
+}
+
+static void add_database(void *map, struct kap_str name, struct kap_database_settings settings)
+{
+    struct kap_database_settings *copy = KAP_NEW(struct kap_database_settings);
+    *copy = settings;
+    kap_map_put(map, name, copy);
+}
+
+void order_free_by_database(struct kap_map *map)
+{
+    void *value;
+    for (size_t i = 0; map && kap_map_next(map, &i, NULL, &value);)
+        kap_free(value);
+    kap_map_free(map);
+}
+
+static void read_databases(struct kap_order *o)
+{
+    struct kap_map *all = kap_map_new();
+    if (list_databases(o, add_database, all) == KAP_OK) {
+        kap_lock(&o->lock);
+        struct kap_map *former = o->databases;
+        o->databases = all;
+        kap_unlock(&o->lock);
+        all = former;
+    }
+    order_free_by_database(all);
+}
+
+static void on_change(void *order, enum kap_definition_kind kind, struct kap_str id, bool remote)
+{
+    read_databases(order);
+    if (order_get_database(order, id).equal_points != KAP_EQUAL_POINTS_AUTO)
+        kap_problem_end(KAP_PROBLEM_LINES_WITHOUT_TIME, id);
+}
+
+enum kap_status order_watch_databases(struct kap_order *o, struct kap_error *err)
+{
+    static const struct kap_definition_type type = { .changed = on_change };
+    read_databases(o);
+    return kap_definitions_register(o->opts.definitions, KAP_DEFINITION_DATABASE, &type, o, err);
+}
+
+struct kap_database_settings order_get_database(struct kap_order *o, struct kap_str database)
+{
+    kap_lock(&o->lock);
+    const struct kap_database_settings *found = o->databases ? kap_map_get(o->databases, database) : NULL;
+    const struct kap_database_settings settings = found ? *found : (struct kap_database_settings){ 0 };
+    kap_unlock(&o->lock);
+    return settings;
+}
+
+bool order_is_forwarded(struct kap_order *o, struct kap_str database)
+{
+    return order_get_database(o, database).forwards;
+}
+
+enum kap_status kap_order_set_database(struct kap_order *o, struct kap_str database, const bool *forwards,
+                                       const enum kap_equal_points *equal_points, struct kap_error *err)
+{
+    const struct kap_database_settings was = order_get_database(o, database);
+    const struct kap_database_settings is = { forwards ? *forwards : was.forwards,
+                                              equal_points ? *equal_points : was.equal_points };
+    if (!equal_points && !is.forwards && !was.forwards)
+        return kap_fail(err, KAP_ENOTFOUND, "writes to '%.*s' are not forwarded", KAP_STR_ARG(database));
+    if (!is.forwards && is.equal_points == KAP_EQUAL_POINTS_AUTO)
+        return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_DATABASE, database, err);
+    KAP_AUTO_FREE char *json = is.equal_points == KAP_EQUAL_POINTS_AUTO
+                                   ? kap_asprintf("{}")
+                                   : kap_asprintf("{\"forward\":%s,\"equal-points\":\"%s\"}",
+                                                  is.forwards ? "true" : "false",
+                                                  kap_equal_points_names[is.equal_points]);
+    return kap_definitions_put(o->opts.definitions, KAP_DEFINITION_DATABASE, database, kap_str(json), err);
+}

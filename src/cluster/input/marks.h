@@ -1,0 +1,47 @@
+/* A mark says under which condition a point of an entry counts. The member that has received the point sets it (arrivals.h), and
+ * all members compare it with their known points (known.h).
+ *
+ *   marks  run...: the number of points, and their kind, number and origin
+ *
+ * Pure functions. */
+#ifndef KAP_CLUSTER_INPUT_MARKS_H
+#define KAP_CLUSTER_INPUT_MARKS_H
+
+#include "base/buf.h"
+
+enum kap_mark_kind {                   /* These numbers are part of the protocol. */
+                     KAP_MARK_WRITTEN, /* It is a copy if the cluster has counted more than `earlier` equal points. */
+                     KAP_MARK_UNIQUE,  /* It always counts. */
+                     KAP_MARK_DATED,   /* It always counts, as the server has given it its time. */
+                     KAP_MARK_TIMELESS, /* As WRITTEN, but it is compared without the time that the server has given it. */
+                     KAP_MARK_LOOPED, /* As WRITTEN, but it is compared only with the points of its origin. */
+                     KAP_MARK_KINDS,
+};
+
+struct kap_mark { /* zeros: the point counts if the cluster has had no equal one */
+    enum kap_mark_kind kind;
+    uint32_t earlier; /* the number of equal points that its member has received before */
+    uint32_t origin;  /* of a looped point: a hash of its task and node */
+};
+
+static inline bool kap_mark_always_counts(const struct kap_mark *m)
+{
+    return m->kind == KAP_MARK_UNIQUE || m->kind == KAP_MARK_DATED;
+}
+
+static inline bool kap_mark_has_own_key(const struct kap_mark *m) /* see kap_hash_key() */
+{
+    return m->kind == KAP_MARK_TIMELESS || m->kind == KAP_MARK_LOOPED;
+}
+
+struct kap_mark_writer {  /* zeroed at first; the owner frees `bytes` */
+    struct kap_buf bytes; /* stays empty while all marks are zeros */
+    size_t zeros;         /* marks that are not written yet */
+    bool has_unique;      /* A point always counts. */
+};
+
+void kap_marks_append(struct kap_mark_writer *w, const struct kap_mark *v, size_t n); /* `v` NULL: zeros */
+/* Returns `n` marks, which the caller frees; NULL: all are zeros. Missing and damaged ones are zeros too. */
+struct kap_mark *kap_marks_read(struct kap_str bytes, size_t n);
+
+#endif

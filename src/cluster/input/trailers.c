@@ -1,0 +1,74 @@
+/* The trailer of an entry carries the marks of its points. Members of protocol 5 cannot read it, so no write has one while such a
+ * member is connected. Equal points then count once on all members.
+ *
+ *   trailer  marks, their size (4 bytes), the sending process (8), a hash of the entry without its trailer (8) */
+#include "cluster/input/order_impl.h"
+
+#include "base/mem.h"
+
+enum {
+    FIXED_BYTES = 20,
+    /* The log has equal writes of several members once, and only their own members count the others as copies. A smaller write
+     * gets an entry in any case, so each member can explain what became of a line that somebody has sent by hand. */
+    SHARED_BYTES = 256,
+};
+
+struct order_trailer order_read_trailer(struct kap_str bytes)
+{
+    if (bytes.n <= FIXED_BYTES || !(bytes.p[0] & ORDER_TRAILER))
+        return (struct order_trailer){ 0 };
+    const char *fixed = bytes.p + bytes.n - FIXED_BYTES;
+    const size_t n = KAP_MIN((size_t)kap_le32_at(fixed), bytes.n - FIXED_BYTES);
+    return (struct order_trailer){ n + FIXED_BYTES, kap_strn(fixed - n, n), kap_le64_at(fixed + 4),
+                                   kap_le64_at(fixed + 12) };
+}
+
+void order_add_trailer(struct kap_order *o, struct order_write *w)
+{
+    if (w->points == 0 || o->omits_trailers)
+        return;
+    const struct kap_str marks = kap_buf_str(&w->marks.bytes);
+    const bool is_shared = w->w.is_brought || w->bytes.n >= SHARED_BYTES;
+    w->bytes.p[0] |= ORDER_TRAILER;
+    kap_buf_add(&w->bytes, marks);
+    kap_add_le32(&w->bytes, (uint32_t)marks.n);
+    kap_add_le64(&w->bytes, o->process);
+    kap_add_le64(&w->bytes, w->w.digest);
+    w->w.bytes = kap_buf_str(&w->bytes);
+    w->w.digest ^= w->marks.has_unique ? kap_random_u64(&o->random)
+                                       : kap_str_hash(marks) ^ (is_shared ? 0 : o->process);
+    TAILQ_INSERT_TAIL(&o->proposed, w, link);
+}
+
+bool order_remove_trailer(struct kap_order *o, struct order_write *w)
+{
+    const size_t size = order_read_trailer(w->w.bytes).size;
+    if (size == 0)
+        return false;
+    w->bytes.p[0] &= ~(ORDER_TRAILER | ORDER_RESENT);
+    w->w.bytes.n = w->bytes.n -= size;
+    TAILQ_REMOVE(&o->proposed, w, link);
+    return true;
+}
+
+void order_omit_trailers(struct kap_order *o, bool omits)
+{
+    o->omits_trailers = omits;
+    while (omits && !TAILQ_EMPTY(&o->proposed))
+        (void)order_remove_trailer(o, TAILQ_FIRST(&o->proposed));
+}
+
+void order_flag_resent(struct kap_order *o)
+{
+    for (struct order_write *w = TAILQ_FIRST(&o->proposed); w; w = TAILQ_NEXT(w, link))
+        w->bytes.p[0] |= ORDER_RESENT;
+}
+
+void order_note_entry(struct kap_order *o, const struct kap_delivery_entry *e)
+{
+    struct order_write *w = order_read_trailer(e->bytes).sender == o->process ? TAILQ_FIRST(&o->proposed) : NULL;
+    while (w && w->w.digest != e->digest)
+        w = TAILQ_NEXT(w, link);
+    if (w)
+        w->has_entry = true;
+}
