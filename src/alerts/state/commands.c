@@ -400,7 +400,8 @@ static void arrived_late(struct kap_topics *ts, struct kap_reader *r, struct kap
 }
 
 /* --- posted alerts ---
- * Several servers may post the same alert, each with its own start. It is open while one of these firings is. */
+ * Several servers may post the same alert, each with its own start. It is open while one of these firings is.
+ * A firing that its sender has resolved stays as a source with the level OK, as its posts may still wait at another member. */
 
 void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t ends_ns, struct kap_buf *out)
 {
@@ -423,15 +424,38 @@ static struct kap_source *firing_of(const struct kap_occurrence *o, int64_t star
     return NULL;
 }
 
+enum { UNKNOWN_SENDER = 1 };
+
+static uint64_t hash_sender(const struct kap_event *ev)
+{
+    for (size_t i = 0; i < ev->nfields; i++)
+        if (kap_str_is(kap_sym_str(ev->fields[i].key), "generatorURL") && ev->fields[i].v.type == KAP_STRING)
+            return kap_str_hash(ev->fields[i].v.s) | 2;
+    return UNKNOWN_SENDER;
+}
+
+/* A sender that has restarted gives its alerts new starts, and never resolves the former ones. */
+static void drop_replaced(struct kap_topics *ts, struct kap_occurrence *o, uint64_t sender, int64_t starts_ns)
+{
+    for (size_t i = o->nsources; i-- > 0 && sender != UNKNOWN_SENDER;) {
+        struct kap_source *s = &o->sources[i];
+        if (s->key == sender && s->level != KAP_LEVEL_OK && s->time_ns < starts_ns)
+            kap_source_drop(ts, o, s);
+    }
+}
+
 /* `first`: the firing that the event of this post has just opened. */
 static void repeat_firing(struct kap_topics *ts, struct kap_occurrence *o, const struct post *p,
                           struct kap_source *first, struct kap_effects *effects)
 {
     struct kap_source *s = first ? first : firing_of(o, p->starts_ns);
+    const uint64_t sender = hash_sender(p->ev);
+    if (!s)
+        drop_replaced(ts, o, sender, p->starts_ns);
     if (!s && o->nsources == KAP_SOURCES_MAX)
         kap_source_drop(ts, o, o->sources);
     *(s ? s : kap_source_add(o)) = (struct kap_source){
-        .rule = o->rule, .key = 1, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(p->ends_ns, 1), .level = o->level
+        .rule = o->rule, .key = sender, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(p->ends_ns, 1), .level = o->level
     };
     if (!first && p->ev->time_ns > o->state->time_ns) { /* lists show its newest texts */
         p->ev->previous = o->level;
@@ -456,7 +480,10 @@ static bool end_firing(struct kap_topics *ts, struct kap_occurrence *o, const st
             const bool ends = s->level != KAP_LEVEL_OK && (own ? s == own : s->time_ns <= p->ends_ns);
             ending += ends && pass == 0;
             open += s->level != KAP_LEVEL_OK && pass == 0;
-            s->level = ends && pass == 1 ? KAP_LEVEL_OK : s->level;
+            if (ends && pass == 1) {
+                s->level = KAP_LEVEL_OK;
+                s->expires_ns = 1; /* It may return, unless note_resolved() follows. */
+            }
         }
         if (ending == 0 || ending == open)
             return ending > 0;
@@ -485,6 +512,43 @@ static bool is_behind(struct kap_topics *ts, const struct kap_occurrence *o, con
            kap_clock_wall(ts->opts.clock) - o->marks.reached_ns[KAP_LEVEL_OK] < BEHIND_NS;
 }
 
+static bool is_resolved(struct kap_topics *ts, const struct kap_occurrence *o, const struct post *p)
+{
+    const struct kap_source *s = o ? firing_of(o, p->starts_ns) : NULL;
+    return s && kap_source_is_resolved(s, kap_clock_wall(ts->opts.clock));
+}
+
+/* The note is not for ever: a post that arrives after its `endsAt` looks like an end, although its sender may continue. */
+static void note_resolved(struct kap_topics *ts, const struct post *p, int64_t expires_ns, struct kap_effects *effects)
+{
+    struct kap_occurrence *o = kap_row_find(ts, p->ev->topic, p->ev->id);
+    struct kap_source *s = o ? firing_of(o, p->starts_ns) : NULL;
+    if (!o || (s ? s->level != KAP_LEVEL_OK : o->nsources == KAP_SOURCES_MAX))
+        return;
+    *(s ? s : kap_source_add(o)) = (struct kap_source){
+        .rule = o->rule,
+        .key = UNKNOWN_SENDER,
+        .time_ns = p->starts_ns,
+        .expires_ns = KAP_MAX(expires_ns, kap_clock_wall(ts->opts.clock) + KAP_POSTED_NS)
+    };
+    kap_effects_changed(ts, effects, o);
+}
+
+static void resolve_posted(struct kap_topics *ts, struct kap_occurrence *o, const struct post *p,
+                           struct kap_effects *effects)
+{
+    const struct kap_source *own = firing_of(o, p->starts_ns);
+    const bool is_news = p->starts_ns && (own ? own->level != KAP_LEVEL_OK : p->starts_ns == o->open_ns);
+    const int64_t expires_ns = own ? own->expires_ns : 0;
+    if (o->level != KAP_LEVEL_OK && end_firing(ts, o, p, effects)) {
+        if (__builtin_sub_overflow(p->ev->time_ns, o->open_ns, &p->ev->duration_ns) || p->ev->duration_ns < 0)
+            p->ev->duration_ns = 0;
+        raise_posted(ts, p, o->level, effects);
+    }
+    if (is_news)
+        note_resolved(ts, p, expires_ns, effects);
+}
+
 static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct post p = { .starts_ns = (int64_t)kap_get_le64(r, "number") };
@@ -492,18 +556,17 @@ static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects
     if (r->bad || kap_event_decode(r->in, &p.ev, NULL) != KAP_OK)
         return;
     struct kap_occurrence *o = kap_row_find(ts, p.ev->topic, p.ev->id);
-    const bool is_open = o && o->level != KAP_LEVEL_OK, fires = p.ev->level != KAP_LEVEL_OK;
+    const bool is_open = o && o->level != KAP_LEVEL_OK, ends = p.ev->level == KAP_LEVEL_OK;
+    const bool fires = !ends && !is_resolved(ts, o, &p);
     if (fires && is_open) {
         repeat_firing(ts, o, &p, NULL, effects);
     } else if (fires && !is_behind(ts, o, &p)) {
         raise_posted(ts, &p, KAP_LEVEL_OK, effects);
         o = kap_row_find(ts, p.ev->topic, p.ev->id);
-        if (o && o->nsources && o->sources[0].expires_ns)
+        if (o && o->nsources && o->sources[0].expires_ns && o->level != KAP_LEVEL_OK)
             repeat_firing(ts, o, &p, &o->sources[0], effects);
-    } else if (is_open && end_firing(ts, o, &p, effects)) {
-        if (__builtin_sub_overflow(p.ev->time_ns, o->open_ns, &p.ev->duration_ns) || p.ev->duration_ns < 0)
-            p.ev->duration_ns = 0;
-        raise_posted(ts, &p, o->level, effects);
+    } else if (ends && o) {
+        resolve_posted(ts, o, &p, effects);
     }
     kap_event_unref(p.ev);
 }

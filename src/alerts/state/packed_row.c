@@ -200,7 +200,7 @@ static void delete_row(struct kap_topics *ts, struct kap_row_name row)
 
 static void allow_repetition(struct kap_source *s, int64_t wall_ns)
 {
-    if (s->expires_ns && s->expires_ns <= wall_ns)
+    if (s->level != KAP_LEVEL_OK && s->expires_ns && s->expires_ns <= wall_ns)
         s->expires_ns = wall_ns + REPEATED_NS;
 }
 

@@ -5,7 +5,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define POSTED_NS (5 * KAP_MINUTE) /* a posted alert lasts this long, unless its sender has said when it ends */
+enum { RESOLVED_MAX = 16 }; /* firings of former episodes that a row keeps */
 
 /* Alerts of Kapacitor 1.5 have neither a task nor a group. */
 uint64_t kap_source_key(struct kap_str task, struct kap_str group)
@@ -119,15 +119,22 @@ static int64_t began_ns(const struct kap_event *ev)
                                                                             : ev->time_ns;
 }
 
-/* The firings of a posted alert are changed by commands. Its events only begin and end the row. */
+/* The firings of a posted alert are changed by commands. Its events only begin and end the row. The firing that begins it
+ * is the first source. */
 static void note_posted(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev, int64_t wall_ns)
 {
-    while (o->nsources && ev->level == KAP_LEVEL_OK)
-        kap_source_drop(ts, o, &o->sources[o->nsources - 1]);
-    if (ev->level != KAP_LEVEL_OK && o->nsources == 0)
-        *kap_source_add(o) = (struct kap_source){
-            .rule = ev->rule, .time_ns = began_ns(ev), .expires_ns = wall_ns + POSTED_NS, .level = ev->level, .key = 1
-        };
+    if (ev->level != KAP_LEVEL_OK && o->level != KAP_LEVEL_OK && o->nsources)
+        return;
+    for (size_t i = o->nsources, kept = 0; i-- > 0;)
+        if (!kap_source_is_resolved(&o->sources[i], wall_ns) || ++kept > RESOLVED_MAX)
+            kap_source_drop(ts, o, &o->sources[i]);
+    if (ev->level == KAP_LEVEL_OK)
+        return;
+    (void)kap_source_add(o);
+    memmove(o->sources + 1, o->sources, (o->nsources - 1) * sizeof *o->sources);
+    o->sources[0] = (struct kap_source){
+        .rule = ev->rule, .time_ns = began_ns(ev), .expires_ns = wall_ns + KAP_POSTED_NS, .level = ev->level, .key = 1
+    };
 }
 
 static void note_group(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev)

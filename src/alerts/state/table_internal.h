@@ -199,4 +199,12 @@ void kap_listed_alert_facts(struct kap_listed_alert *a,
 void kap_listed_alerts_unref(struct kap_listed_alerts *all);
 struct kap_listed_alerts *kap_listed_alerts_expire(struct kap_topics *ts, int64_t now_ns); /* a reference, or NULL */
 
+#define KAP_POSTED_NS (5 * KAP_MINUTE) /* a posted alert lasts this long, unless its sender has said when it ends */
+
+/* It is a firing that its sender has resolved, and posts with its start are ignored. */
+static inline bool kap_source_is_resolved(const struct kap_source *s, int64_t wall_ns)
+{
+    return s->level == KAP_LEVEL_OK && s->time_ns && s->expires_ns > wall_ns;
+}
+
 #endif

@@ -345,14 +345,70 @@ WORLD_TEST(the_present_level_follows_a_late_notification_of_a_former_leader)
 }
 
 /* `lasts_ns` 0: it has ended. */
-static void post(struct world *w, int64_t starts_ns, int64_t lasts_ns)
+static void post_from(struct world *w, const char *url, int64_t starts_ns, int64_t lasts_ns)
 {
     struct kap_buf command = { 0 };
     struct kap_event *ev = event_now(w, "t", "x", lasts_ns ? KAP_LEVEL_CRITICAL : KAP_LEVEL_OK);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
+    ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, 1);
+    ev->fields[0] = (struct kap_field){ kap_sym_c("generatorURL"), kap_value_s(kap_str(url)) };
+    ev->nfields = *url != '\0';
     kap_command_post(ev, starts_ns, w->now_ns + lasts_ns, &command);
     kap_event_unref(ev);
     execute(w, &command);
+}
+
+static void post(struct world *w, int64_t starts_ns, int64_t lasts_ns)
+{
+    post_from(w, "", starts_ns, lasts_ns);
+}
+
+WORLD_TEST(late_posts_of_resolved_episodes_open_nothing)
+{
+    add_handler(w, "log", "");
+    const int64_t start_ns = w->now_ns;
+    for (int64_t i = 0; i < 3; i++) {
+        post(w, start_ns + i, 4 * KAP_MINUTE);
+        post(w, start_ns + i, 0);
+        SENT(w, "log:CRITICAL log:OK");
+    }
+    advance(w, KAP_MINUTE);
+    change_leader(w);
+    for (int64_t i = 0; i < 3; i++)
+        post(w, start_ns + i, 3 * KAP_MINUTE);
+    SENT(w, "");
+    post(w, w->now_ns, 4 * KAP_MINUTE);
+    post(w, start_ns, 0);
+    post(w, start_ns + 1, 3 * KAP_MINUTE);
+    SENT(w, "log:CRITICAL");
+    post(w, w->now_ns, 0);
+    SENT(w, "log:OK");
+    advance(w, 5 * KAP_MINUTE);
+    post(w, start_ns, 4 * KAP_MINUTE); /* No post waits this long, so its sender has the problem now. */
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(an_episode_that_has_only_expired_may_return)
+{
+    add_handler(w, "log", "");
+    const int64_t start_ns = w->now_ns;
+    post(w, start_ns, KAP_MINUTE);
+    advance(w, KAP_MINUTE + KAP_S);
+    post(w, start_ns, KAP_MINUTE);
+    SENT(w, "log:CRITICAL log:OK log:CRITICAL");
+}
+
+WORLD_TEST(a_later_start_of_a_sender_replaces_its_earlier_one)
+{
+    add_handler(w, "log", "");
+    post_from(w, "http://a", START_NS - 3, KAP_HOUR);
+    post_from(w, "http://b", START_NS - 2, KAP_HOUR);
+    change_leader(w);
+    post_from(w, "http://a", START_NS - 1, KAP_HOUR);
+    post_from(w, "http://a", START_NS - 1, 0);
+    SENT(w, "log:CRITICAL");
+    post_from(w, "http://b", START_NS - 2, 0);
+    SENT(w, "log:OK");
 }
 
 WORLD_TEST(a_posted_alert_ends_unless_it_is_repeated)
