@@ -19,7 +19,7 @@ enum { KIND = 8, NODES = 100, IDS = 12, WRITES = 4000 };
 struct version {
     uint64_t stamp;
     char origin[24];
-    bool deleted, there;
+    bool deleted, there, foreign;
     int number; /* of the write that made it */
 };
 
@@ -113,7 +113,7 @@ static bool newer(const struct version *a, const struct version *b)
 
 static struct version version_of(const struct kap_catalog_entry *e)
 {
-    struct version v = { .stamp = e->stamp, .deleted = e->deleted, .there = true };
+    struct version v = { .stamp = e->stamp, .deleted = e->deleted, .there = true, .foreign = e->foreign };
     snprintf(v.origin, sizeof v.origin, "%.*s", KAP_STR_ARG(e->origin));
     if (e->blob.n) {
         char text[16];
@@ -352,6 +352,7 @@ static void boot(struct node *n)
                                              .id = kap_str(name),
                                              .blob = v->deleted ? KAP_STR("") : kap_str(blob),
                                              .deleted = v->deleted,
+                                             .foreign = v->foreign,
                                              .stamp = v->stamp,
                                              .origin = kap_str(v->origin) };
         kap_catalog_load(n->core, &e);
@@ -375,13 +376,13 @@ static void look_around(struct world *w, bool all)
             const bool removed = !(w->listed >> i & 1), added = n->outside && !removed;
             n->outside &= removed;
             if (removed)
-                kap_catalog_detach(n->core);
+                kap_catalog_detach(n->core, KAP_STR("cluster"));
             if (added) { /* what it brings along has no age */
                 for (int id = 0; id < IDS; id++) {
                     w->merged[id] |= n->shown[id].there;
                     n->shown[id].there = false;
                 }
-                kap_catalog_rebase(n->core);
+                kap_catalog_rebase(n->core, KAP_STR("cluster"));
                 n->is_new = true;
             }
             n->listed = want;
@@ -779,6 +780,77 @@ TEST(earlier_failures)
     };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++)
         assert_int_equal(runs(seeds[i], 1, (struct kap_catalog_faults){ 0 }, true).broken, 0);
+}
+
+static void set_listed(struct world *w, int i, bool is_listed)
+{
+    w->listed = is_listed ? w->listed | sim_one(i) : w->listed & ~sim_one(i);
+    w->nodes[i].outside |= !is_listed;
+    w->lists++;
+    calm(w);
+}
+
+/* The last member has brought the first definitions along. Then it is away, while the others delete those with even numbers and
+ * define the last one. Before it returns over a bad network, it defines another one itself. */
+static void check_return(uint64_t seed, bool is_removed)
+{
+    struct world *w = world_new(seed, 2 + (int)(seed % 3), (struct kap_catalog_faults){ 0 }, false);
+    const int away = w->n - 1;
+    struct node *n = &w->nodes[away];
+    set_listed(w, away, false);
+    for (int id = 0; id < IDS - 3; id++) {
+        if (id == 2)
+            set_listed(w, away, true);
+        change(w, id < 2 ? away : (int)below(w, w->n), id, false);
+    }
+    calm(w);
+    const struct node snapshot = *n;
+    set_listed(w, away, !is_removed);
+    change(w, 0, IDS - 1, false);
+    for (int id = 0; id < IDS; id += 2)
+        change(w, (int)below(w, away), id, true);
+    calm(w);
+    assert_int_equal(kap_catalog_stats(w->nodes[0].core).tombstones, 0);
+    kill(w, away);
+    if (!is_removed) {
+        memcpy(n->disk, snapshot.disk, sizeof n->disk);
+        n->watermark = snapshot.watermark;
+    }
+    start(w, away);
+    change(w, away, IDS - 3, false);
+    w->listed |= sim_one(away);
+    w->lists++;
+    w->sim->link = (struct sim_link){
+        .loss = 0.2, .duplicate = 0.2, .reorder = 0.3, .reorder_ns = KAP_S, .delay_ns = 20 * KAP_MS
+    };
+    for (int step = 0; step < 6; step++) {
+        const int i = (int)below(w, w->n);
+        look_around(w, true);
+        sim_run(w->sim, 2 * DISK_NS + below(w, 1000) * KAP_MS);
+        kill(w, i);
+        start(w, i);
+    }
+    calm(w);
+    check_end(w);
+    for (int i = 0; i < w->n; i++)
+        for (int id = 0; id < IDS; id++)
+            if (w->nodes[i].disk[id].there != id % 2)
+                violated(w, "member %d %s d%02d", i, id % 2 ? "lacks" : "has", id);
+    if (w->violation[0])
+        fail_msg("seed %llu: %s", (unsigned long long)seed, w->violation);
+    world_free(w);
+}
+
+TEST(a_member_from_a_snapshot_brings_nothing_back_that_was_deleted)
+{
+    for (uint64_t seed = 0; seed < 60; seed++)
+        check_return(sim_seed() + seed, false);
+}
+
+TEST(a_removed_member_brings_only_what_was_changed_on_it)
+{
+    for (uint64_t seed = 0; seed < 60; seed++)
+        check_return(sim_seed() + seed, true);
 }
 
 /* Tombstones wait for it however long it takes, and go when it has seen them. */

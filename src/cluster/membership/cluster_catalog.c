@@ -94,6 +94,11 @@ static bool catalog_keeps(void *ctx, const struct kap_catalog_entry *mine, const
     return mine->kind == KAP_CATALOG_TASK && is_enabled(mine->blob) && !(is_enabled(theirs->blob) && !theirs->deleted);
 }
 
+static bool catalog_is_removing(void *ctx, enum kap_catalog_kind kind)
+{
+    return kind == KAP_CATALOG_TASK && kap_cluster_ends_tasks(ctx);
+}
+
 static void catalog_done(void *ctx, uint64_t token, enum kap_status status)
 {
     struct kap_cluster *c = ctx;
@@ -117,6 +122,13 @@ static void catalog_notice(void *ctx, const struct kap_catalog_notice *n)
         kap_log(KAP_LOG_WARN, "cluster", "a definition was replaced by another member's, a copy is kept",
                 kap_kv_s("kind", kap_catalog_kind_name(n->loser->kind)), kap_kv_n("id", n->loser->id),
                 kap_kv_n("winner", n->winner->origin));
+        break;
+    }
+    case KAP_CATALOG_DISCARDED: {
+        const struct kap_catalog_row row = row_of(n->loser);
+        kap_catalog_db_backup(c->db, &row, kap_clock_wall(c->opts.clock));
+        kap_log(KAP_LOG_WARN, "cluster", "a definition was deleted while this member was away, a copy is kept",
+                kap_kv_s("kind", kap_catalog_kind_name(n->loser->kind)), kap_kv_n("id", n->loser->id));
         break;
     }
     case KAP_CATALOG_BAD_MESSAGE:
@@ -157,7 +169,8 @@ enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error
     const struct kap_catalog_config config = { .self = kap_str(c->opts.identity->server_id),
                                                .clock = c->opts.clock,
                                                .full_sync_ns = alert->full_sync_interval_ns,
-                                               .keeps = catalog_keeps };
+                                               .keeps = catalog_keeps,
+                                               .is_removing = catalog_is_removing };
     const struct kap_catalog_io io = { .send = catalog_send,
                                        .store = catalog_store,
                                        .forget = catalog_forget,
@@ -172,6 +185,8 @@ enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error
     KAP_TRY(kap_catalog_db_load(c->db, load_row, c, &watermark, err));
     kap_catalog_load_watermark(c->catalog, watermark);
     c->is_incomplete = kap_catalog_db_is_incomplete(c->db);
+    if (c->is_incomplete)
+        kap_catalog_note_loss(c->catalog);
     return KAP_OK;
 }
 

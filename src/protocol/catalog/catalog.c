@@ -4,11 +4,6 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-enum {
-    NOTHING_COLLECTED = 1, /* the watermark of a member that is known to others */
-    FOREIGN_STAMP,         /* older than anything that a cluster has */
-};
-
 const char *kap_catalog_kind_name(enum kap_catalog_kind kind)
 {
     static const char *const names[KAP_CATALOG_KINDS] = {
@@ -167,6 +162,21 @@ static void entry_set(struct kap_catalog *c, struct entry *e, const struct kap_c
     e->e.stamp = to->stamp;
 }
 
+void catalog_store_version(struct kap_catalog *c, struct entry *e, uint64_t stamp, struct kap_str origin)
+{
+    e->e.stamp = stamp;
+    set_str(&e->e.origin, origin);
+    entry_store(c, e);
+}
+
+void catalog_discard(struct kap_catalog *c, struct kap_str member, struct entry *e, uint64_t watermark)
+{
+    c->io.notice(c->io.ctx, &(struct kap_catalog_notice){ KAP_CATALOG_DISCARDED, member, "deleted meanwhile", &e->e });
+    entry_set(c, e, &(struct kap_catalog_entry){ .deleted = true, .stamp = watermark, .origin = member });
+    c->io.changed(c->io.ctx, &e->e, false);
+    entry_forget(c, e);
+}
+
 /* ---- life ---- */
 
 struct kap_catalog *kap_catalog_new(const struct kap_catalog_config *config, const struct kap_catalog_io *io)
@@ -285,6 +295,10 @@ enum kap_status kap_catalog_put(struct kap_catalog *c, enum kap_catalog_kind kin
 {
     KAP_TRY(check_entry(c, kind, id, blob, err));
     struct kap_catalog_entry to = { .kind = kind, .id = id, .blob = blob, .origin = c->config.self };
+    const struct entry *e = catalog_find(c, kind, id);
+    if (e && kap_str_has_prefix(e->e.origin, KAP_STR("<")) && c->config.is_removing &&
+        c->config.is_removing(c->io.ctx, kind))
+        to.origin = e->e.origin;
     change_here(c, &to, token);
     return KAP_OK;
 }
@@ -348,6 +362,15 @@ static bool keeps(const struct kap_catalog *c, const struct kap_catalog_entry *m
            (c->config.keeps && c->config.keeps(c->io.ctx, mine, theirs));
 }
 
+/* This member has brought its version along, and the author of the other one has not seen it. */
+static bool is_contested(const struct kap_catalog *c, const struct kap_catalog_entry *mine,
+                         const struct kap_catalog_entry *theirs)
+{
+    return mine->foreign || (!c->is_new && theirs->stamp == FOREIGN_STAMP && mine->stamp == FOREIGN_STAMP &&
+                             kap_str_eq(mine->origin, c->config.self) && mine->kind != KAP_CATALOG_MEMBER &&
+                             mine->kind != KAP_CATALOG_KEYRING);
+}
+
 void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct kap_catalog_entry *from,
                    uint64_t watermark)
 {
@@ -365,7 +388,7 @@ void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct ka
         return;
     /* A late message may contain an entry that was deleted since. If the entry still exists, the peer sends it
      * again when it knows the watermark. */
-    const bool is_unknown = !e || e->e.stamp == FOREIGN_STAMP;
+    const bool is_unknown = !e || e->e.stamp <= FOREIGN_STAMP;
     if (is_unknown && is_collected(c, from) && (from->deleted || watermark < c->watermark))
         return;
     if (e && c->is_new && e->e.foreign && !e->e.deleted && keeps(c, &e->e, from)) {
@@ -383,7 +406,7 @@ void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct ka
         anew.origin = c->config.self;
         from = &anew;
     }
-    if (e && e->e.foreign && !e->e.deleted && (from->deleted || !kap_str_eq(e->e.blob, from->blob)))
+    if (e && is_contested(c, &e->e, from) && !e->e.deleted && (from->deleted || !kap_str_eq(e->e.blob, from->blob)))
         report_conflict(c, member, &e->e, from);
     const bool real = !e || e->e.deleted != from->deleted || !kap_str_eq(e->e.blob, from->blob);
     const bool was_there = e && !e->e.deleted;
@@ -501,7 +524,7 @@ void kap_catalog_tick(struct kap_catalog *c)
 
 /* ---- tombstones ---- */
 
-static void raise_watermark(struct kap_catalog *c, uint64_t watermark)
+void catalog_raise_watermark(struct kap_catalog *c, uint64_t watermark)
 {
     if (watermark <= c->watermark)
         return;
@@ -535,7 +558,7 @@ static void stamp_again(struct kap_catalog *c, uint64_t watermark)
             continue; /* neither is collected */
         while (kap_map_next(c->kinds[k], &i, NULL, &p)) {
             struct entry *e = p;
-            if (e->e.stamp == FOREIGN_STAMP || e->e.stamp > watermark || !kap_str_eq(e->e.origin, c->config.self))
+            if (e->e.stamp <= FOREIGN_STAMP || e->e.stamp > watermark || !kap_str_eq(e->e.origin, c->config.self))
                 continue;
             e->e.stamp = watermark + 1;
             e->push = true;
@@ -548,8 +571,8 @@ static void stamp_again(struct kap_catalog *c, uint64_t watermark)
 void catalog_has_agreed(struct kap_catalog *c)
 {
     if (c->is_new)
-        raise_watermark(c, NOTHING_COLLECTED);
-    c->is_new = false;
+        catalog_raise_watermark(c, NOTHING_COLLECTED);
+    c->is_new = c->lacks_entries = false;
 }
 
 bool catalog_hear_watermark(struct kap_catalog *c, uint64_t watermark)
@@ -557,9 +580,13 @@ bool catalog_hear_watermark(struct kap_catalog *c, uint64_t watermark)
     if (watermark <= KAP_MAX(c->watermark, NOTHING_COLLECTED) ||
         !kap_hlc_observe(&c->hlc, watermark, kap_clock_wall(c->config.clock)))
         return false;
+    if (!c->is_new && catalog_has_missed_deletions(c, watermark)) {
+        c->missed_watermark = KAP_MAX(c->missed_watermark, watermark);
+        return false;
+    }
     if (c->is_new)
         stamp_again(c, watermark);
-    raise_watermark(c, watermark);
+    catalog_raise_watermark(c, watermark);
     return true;
 }
 
@@ -616,13 +643,14 @@ bool catalog_collects_alone(const struct kap_catalog *c)
 void catalog_collect(struct kap_catalog *c)
 {
     if (c->stats.tombstones)
-        raise_watermark(c, acknowledged_stamp(c));
+        catalog_raise_watermark(c, acknowledged_stamp(c));
 }
 
 /* ---- being added, being removed ---- */
 
-void kap_catalog_rebase(struct kap_catalog *c)
+void kap_catalog_rebase(struct kap_catalog *c, struct kap_str cluster)
 {
+    KAP_AUTO_FREE char *inherited = kap_asprintf("<%.*s>", KAP_STR_ARG(cluster));
     for (int k = 0; k < KAP_CATALOG_KINDS; k++) {
         size_t i = 0;
         void *p;
@@ -637,15 +665,16 @@ void kap_catalog_rebase(struct kap_catalog *c)
                 entry_forget(c, e);
                 continue;
             }
-            e->e.foreign = !is_provisional;
-            e->e.stamp = FOREIGN_STAMP;
-            set_str(&e->e.origin, c->config.self);
-            entry_store(c, e);
+            const bool is_inherited = kap_str_has_prefix(e->e.origin, kap_str(inherited));
+            e->e.foreign = !is_provisional && !is_inherited;
+            e->push &= !is_inherited;
+            catalog_store_version(c, e, is_inherited ? INHERITED_STAMP : FOREIGN_STAMP,
+                                  is_inherited ? e->e.origin : c->config.self);
         }
     }
     c->is_new = true;
     c->prefers_own = false;
-    c->watermark = 0;
+    c->watermark = c->missed_watermark = 0;
     c->io.set_watermark(c->io.ctx, 0);
     for (size_t i = 0; i < c->npeers; i++)
         c->peers[i]->equal_seq = 0;
@@ -669,8 +698,16 @@ void kap_catalog_seed(struct kap_catalog *c, enum kap_catalog_kind kind, struct 
     c->io.changed(c->io.ctx, &e->e, false);
 }
 
-void kap_catalog_detach(struct kap_catalog *c)
+static void mark_inherited(struct kap_catalog *c, struct entry *e, struct kap_str cluster)
 {
+    KAP_AUTO_FREE char *origin = kap_asprintf("<%.*s>%s", KAP_STR_ARG(cluster),
+                                              kap_catalog_is_provisional(&e->e) ? "?" : "");
+    catalog_store_version(c, e, KAP_MAX(e->e.stamp, (uint64_t)FOREIGN_STAMP), kap_str(origin));
+}
+
+void kap_catalog_detach(struct kap_catalog *c, struct kap_str cluster)
+{
+    c->missed_watermark = 0;
     for (int k = 0; k < KAP_CATALOG_KINDS; k++) {
         size_t i = 0;
         void *p;
@@ -679,6 +716,8 @@ void kap_catalog_detach(struct kap_catalog *c)
             if (e->e.deleted || k == KAP_CATALOG_KEYRING ||
                 (k == KAP_CATALOG_MEMBER && !kap_str_eq(e->e.id, c->config.self)))
                 entry_forget(c, e);
+            else if (k != KAP_CATALOG_MEMBER && !e->e.foreign)
+                mark_inherited(c, e, cluster);
         }
     }
     kap_catalog_members(c, NULL, 0);

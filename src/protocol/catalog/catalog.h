@@ -9,7 +9,8 @@
  * A tombstone is removed when every listed member was seen with the same durable content (never by age), so on a
  * single server within seconds; tombstones of members stay.
  * The watermark is the stamp up to which tombstones were removed. Changes always get stamps above
- * it. An entry below it is ignored if its sender does not know the watermark.
+ * it. An entry below it is ignored if its sender does not know the watermark. catalog_return.c has the rules for a member
+ * that has missed these tombstones.
  *
  * Inputs: kap_catalog_put/drop (this member's changes), _message (from peers), _stored (from the store), _members,
  * _link, _tick. Outputs are calls of struct kap_catalog_io while an input is handled; they must not call inputs.
@@ -46,10 +47,12 @@ const char *kap_catalog_kind_name(enum kap_catalog_kind kind); /* "task", "templ
 struct kap_catalog_entry {
     enum kap_catalog_kind kind;
     struct kap_str id, blob;
-    bool deleted;          /* a tombstone; blob is empty */
-    bool foreign;          /* from before this member was added to its cluster */
-    uint64_t stamp;        /* see hlc.h */
-    struct kap_str origin; /* ID of the member that wrote it; '?' follows if the entry is provisional */
+    bool deleted;   /* a tombstone; blob is empty */
+    bool foreign;   /* from before this member was added to its cluster, and not yet at all members */
+    uint64_t stamp; /* see hlc.h */
+    /* The ID of the member that wrote it, or "<ID>" of the cluster from which a removed member has inherited it. '?' follows if
+     * the entry is provisional. */
+    struct kap_str origin;
 };
 
 enum kap_catalog_notice_kind {
@@ -59,6 +62,7 @@ enum kap_catalog_notice_kind {
     KAP_CATALOG_STORE_FAILED, /* tried again */
     KAP_CATALOG_FULL,         /* an entry of a peer was refused: limit */
     KAP_CATALOG_IN_SYNC,      /* with `member`, after a difference */
+    KAP_CATALOG_DISCARDED,    /* `loser` was deleted while this member was away */
 };
 struct kap_catalog_notice {
     enum kap_catalog_notice_kind kind;
@@ -92,6 +96,8 @@ struct kap_catalog_config {
     /* At an add the adder's definitions win, but for those of the added member that this keeps: `theirs` (it may be a
      * tombstone) would end what runs. Called with io.ctx; NULL: none. */
     bool (*keeps)(void *ctx, const struct kap_catalog_entry *mine, const struct kap_catalog_entry *theirs);
+    /* Whether changes of this kind are now made by the removal of this member, so entries stay inherited. NULL: never. */
+    bool (*is_removing)(void *ctx, enum kap_catalog_kind kind);
     struct kap_catalog_faults { /* rules switched off by tests, to show that tests notice */
         bool no_tombstones, no_durable_gate, no_repair;
     } faults;
@@ -103,6 +109,7 @@ void kap_catalog_free(struct kap_catalog *c);
 /* At start, before any input: what the store holds. No callbacks. */
 void kap_catalog_load(struct kap_catalog *c, const struct kap_catalog_entry *e);
 void kap_catalog_load_watermark(struct kap_catalog *c, uint64_t watermark);
+void kap_catalog_note_loss(struct kap_catalog *c); /* The store has lost entries. */
 
 /* Changes made here. Visible at once; `token` (0: none) comes back in io.done when durable. If the store
  * refuses it, a change with a token is undone, and one without is stored again later.
@@ -146,14 +153,14 @@ int64_t kap_catalog_deadline(const struct kap_catalog *c); /* mono_ns; INT64_MAX
 
 /* This member is being added to a cluster: what it holds becomes `foreign`, older than anything the adder has
  * (the adder's wins unless config.keeps() says no; the loser is reported as CONFLICT), and its tombstones and members go. Everything is
- * stored again. A key ring goes as well. */
-void kap_catalog_rebase(struct kap_catalog *c);
+ * stored again. A key ring goes as well. What it has inherited from that cluster, and not changed, stays only if the cluster has it. */
+void kap_catalog_rebase(struct kap_catalog *c, struct kap_str cluster);
 /* After rebase, if this member has asked to be added: provisional entries of the adder yield to its own. */
 void kap_catalog_prefer_own(struct kap_catalog *c);
 /* An entry that this member received while it is being added; any other version replaces it. After rebase. */
 void kap_catalog_seed(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id, struct kap_str blob);
 /* This member was removed: definitions stay, tombstones, the key ring and all members but `self` go. */
-void kap_catalog_detach(struct kap_catalog *c);
+void kap_catalog_detach(struct kap_catalog *c, struct kap_str cluster);
 
 /* A listed member that is linked has been seen with the same definitions as we have. */
 bool kap_catalog_agrees(const struct kap_catalog *c);

@@ -10,6 +10,12 @@
 
 enum { BUCKETS = 256, MESSAGE_BYTES = 1 << 20 };
 
+enum { NOTHING_COLLECTED = 1 }; /* the watermark of a member that is known to others */
+enum {
+    INHERITED_STAMP = 1, /* of a former member's copy, which waits to be replaced or discarded. It is never sent */
+    FOREIGN_STAMP,       /* older than anything that a cluster has */
+};
+
 #define RETRY_NS KAP_S /* store again, compare again */
 #define RETRY_MAX_NS (15 * KAP_S)
 #define ROUND_NS (5 * KAP_S) /* one peer in turn is compared with */
@@ -50,6 +56,7 @@ struct peer {
     int64_t lags_at;    /* since when there is more, and it is linked and listed */
     int64_t ahead_ns;   /* its clock, of ours, when it was heard last */
     bool has_clock;
+    bool is_partial; /* see catalog_is_partial() */
 };
 
 struct kap_catalog {
@@ -62,9 +69,11 @@ struct kap_catalog {
     uint64_t watermark, durable_seq, last_token;
     struct storing *storing;
     size_t nstoring, storing_cap;
-    size_t failed_stores; /* entries with store_again_at, and those that are being stored again */
-    bool is_new;          /* was added, and has not agreed with another member since */
-    bool prefers_own;     /* see kap_catalog_prefer_own() */
+    size_t failed_stores;      /* entries with store_again_at, and those that are being stored again */
+    bool is_new;               /* was added, and has not agreed with another member since */
+    bool lacks_entries;        /* It has lost or missed some, and has not agreed with another member since. */
+    uint64_t missed_watermark; /* the highest one of a peer that it could not adopt */
+    bool prefers_own;          /* see kap_catalog_prefer_own() */
     struct peer **peers;
     size_t npeers, peers_cap, round;
     int64_t full_at, round_at;
@@ -80,6 +89,11 @@ static inline bool catalog_is_durable(const struct kap_catalog *c)
 {
     return (c->nstoring == 0 && c->failed_stores == 0) || c->config.faults.no_durable_gate;
 }
+/* An entry that it lacks need not have been deleted. */
+static inline bool catalog_is_partial(const struct kap_catalog *c)
+{
+    return c->is_new || c->lacks_entries || c->missed_watermark > c->watermark;
+}
 /* The time for stamps: that of most members, so that changes here and elsewhere have the right order, also while
  * members do not reach each other. */
 int64_t catalog_wall(const struct kap_catalog *c);
@@ -91,6 +105,20 @@ void catalog_has_agreed(struct kap_catalog *c);                         /* with 
 struct entry *catalog_find(const struct kap_catalog *c, unsigned kind, struct kap_str id);
 /* Does a come after b? */
 bool catalog_newer(uint64_t stamp_a, struct kap_str origin_a, uint64_t stamp_b, struct kap_str origin_b);
+
+void catalog_raise_watermark(struct kap_catalog *c, uint64_t watermark);
+void catalog_store_version(struct kap_catalog *c, struct entry *e, uint64_t stamp, struct kap_str origin);
+void catalog_discard(struct kap_catalog *c, struct kap_str member, struct entry *e, uint64_t watermark);
+
+/* catalog_return.c */
+bool catalog_has_missed_deletions(const struct kap_catalog *c, uint64_t watermark);
+/* Whether a list of the versions of a peer with that watermark may show deleted entries. */
+bool catalog_needs_versions(const struct kap_catalog *c, uint64_t watermark);
+/* `watermark`: of a peer that lacks the entry, and is not partial. */
+bool catalog_was_deleted(const struct kap_catalog *c, const struct entry *e, uint64_t watermark);
+void catalog_end_return(struct kap_catalog *c, uint64_t watermark); /* The deleted entries are discarded. */
+void catalog_keep_if_unopposed(struct kap_catalog *c);
+void catalog_settle_foreign(struct kap_catalog *c);
 
 /* catalog_sync.c */
 void catalog_push(struct kap_catalog *c, const struct entry *e);

@@ -122,6 +122,8 @@ static void send_message(struct kap_catalog *c, const struct peer *p, Kap__Rpc__
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     m->digest = c->failed_stores ? ~c->root : c->root; /* differs from all others: an entry is missing */
     m->watermark = c->watermark;
+    m->is_partial = catalog_is_partial(c);
+    m->is_storing = !catalog_is_durable(c);
     m->wall_ns = kap_clock_wall(c->config.clock);
     kap_rpc_pack(&b, &m->base);
     c->io.send(c->io.ctx, kap_str(p->id), kap_buf_str(&b));
@@ -251,7 +253,7 @@ static void send_versions(struct kap_catalog *c, const struct peer *p, const boo
         size_t i = 0;
         void *e;
         while (kap_map_next(c->kinds[k], &i, NULL, &e)) {
-            if (!in_buckets(which, e))
+            if (!in_buckets(which, e) || ((struct entry *)e)->e.stamp == INHERITED_STAMP)
                 continue;
             KAP_GROW(items, cap, n + 1);
             items[n++] = entry_message(&((struct entry *)e)->e, false);
@@ -294,6 +296,12 @@ static void got_buckets(struct kap_catalog *c, const struct peer *p, const Kap__
         send_versions(c, p, which);
 }
 
+/* Whatever exists is among its versions. */
+static bool lists_all(const Kap__Rpc__CatalogMessage *m)
+{
+    return !m->is_partial && !m->is_storing;
+}
+
 static void send_what_they_lack(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m,
                                 const bool *which)
 {
@@ -310,14 +318,17 @@ static void send_what_they_lack(struct kap_catalog *c, const struct peer *p, con
         size_t i = 0;
         void *it;
         while (kap_map_next(c->kinds[k], &i, NULL, &it)) {
-            const struct entry *e = it;
+            struct entry *e = it;
             if (!in_buckets(which, e))
                 continue;
             kap_buf_reset(&key);
             kap_buf_addc(&key, (char)k);
             kap_buf_add(&key, e->e.id);
             const Kap__Rpc__CatalogEntry *t = kap_map_get(theirs, kap_buf_str(&key));
-            if (!t || catalog_newer(e->e.stamp, e->e.origin, t->stamp, kap_pb_str(t->origin)))
+            if (!t && lists_all(m) && catalog_was_deleted(c, e, m->watermark))
+                catalog_discard(c, kap_str(p->id), e, m->watermark);
+            else if (e->e.stamp != INHERITED_STAMP &&
+                     (!t || catalog_newer(e->e.stamp, e->e.origin, t->stamp, kap_pb_str(t->origin))))
                 batch_add(&b, &e->e);
         }
     }
@@ -332,6 +343,8 @@ static void got_versions(struct kap_catalog *c, const struct peer *p, const Kap_
         if (m->listed_buckets[i] < BUCKETS)
             which[m->listed_buckets[i]] = true;
     send_what_they_lack(c, p, m, which);
+    if (lists_all(m))
+        catalog_end_return(c, m->watermark);
     struct batch wanted = { .c = c, .to = p, .what = BATCH_WANTED };
     for (size_t i = 0; i < m->n_versions; i++) {
         const struct kap_catalog_entry e = read_entry(m->versions[i]);
@@ -347,7 +360,7 @@ static void got_wanted(struct kap_catalog *c, const struct peer *p, const Kap__R
     struct batch b = { .c = c, .to = p, .what = BATCH_ENTRIES };
     for (size_t i = 0; i < m->n_wanted; i++) {
         const struct entry *e = catalog_find(c, m->wanted[i]->kind, kap_pb_str(m->wanted[i]->id));
-        if (e && !e->unstored)
+        if (e && !e->unstored && e->e.stamp != INHERITED_STAMP)
             batch_add(&b, &e->e);
     }
     batch_done(&b);
@@ -379,6 +392,7 @@ static void got_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc__Ca
 {
     if (m->digest == c->root && catalog_is_durable(c)) {
         const bool was_repairing = p->repairing;
+        catalog_end_return(c, m->watermark);
         catalog_has_agreed(c);
         p->equal_seq = c->durable_seq;
         p->behind = p->repairing = false;
@@ -387,10 +401,11 @@ static void got_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc__Ca
             catalog_notice(c, KAP_CATALOG_IN_SYNC, kap_str(p->id), "definitions agree");
             compare_with_others(c, p);
         }
+        catalog_settle_foreign(c);
         catalog_collect(c);
     } else if (!c->config.faults.no_repair) {
         p->repairing = true;
-        if (m->answer)
+        if (m->answer || (lists_all(m) && catalog_needs_versions(c, m->watermark)))
             send_buckets(c, p);
         peer_compare_at(p, catalog_now(c) + p->pause_ns);
     }
@@ -415,6 +430,9 @@ void kap_catalog_message(struct kap_catalog *c, struct kap_str member, struct ka
     p->ahead_ns = m->wall_ns - kap_clock_wall(c->config.clock);
     if (catalog_hear_watermark(c, m->watermark) && c->is_new)
         peer_compare_at(p, catalog_now(c)); /* what it was sent before did not count */
+    p->is_partial = m->is_partial;
+    if (p->is_partial)
+        catalog_keep_if_unopposed(c);
     for (size_t i = 0; i < m->n_entries; i++) {
         const struct kap_catalog_entry e = read_entry(m->entries[i]);
         p->digest_due |= !m->is_passed_on;

@@ -1,5 +1,6 @@
 sources += files(
     'catalog.c',
+    'catalog_return.c',
     'catalog_sync.c',
     'hlc.c',
     'outline.c',

@@ -312,9 +312,10 @@ static void become_alone(struct kap_members *m, struct kap_str by)
     else
         kap_uuid_new(fresh);
     KAP_AUTO_FREE char *remover = kap_strndup(by.n ? by.p : "", by.n);
+    KAP_AUTO_FREE char *former = kap_strdup(m->cluster_id);
     memcpy(m->cluster_id, fresh, sizeof fresh);
     m->io.set_cluster_id(m->io.ctx, kap_str(fresh));
-    kap_catalog_detach(m->catalog);
+    kap_catalog_detach(m->catalog, kap_str(former));
     m->n_adopting = 0;
     members_put(m, &m->self, 1);
     members_load(m);
@@ -614,7 +615,7 @@ static enum kap_status adopt(struct kap_members *m, const Kap__Rpc__MemberCall *
     m->io.set_cluster_id(m->io.ctx, kap_str(m->cluster_id));
     m->n_adopting = 0;
     members_join_added(m);
-    kap_catalog_rebase(m->catalog);
+    kap_catalog_rebase(m->catalog, kap_str(m->cluster_id));
     if (members_join_asks(m))
         kap_catalog_prefer_own(m->catalog);
     seed_members(m, call);

@@ -124,7 +124,8 @@ TEST(a_single_server_removes_its_tombstones)
     assert_int_equal(kap_catalog_stats(r->m[0].catalog).tombstones, 0);
     rig_put(r, 1, "disk", "v1");
     rig_pump(r);
-    kap_catalog_rebase(r->m[1].catalog); /* A member that is added later gets the rest, and keeps its own. */
+    kap_catalog_rebase(r->m[1].catalog,
+                       KAP_STR("cluster")); /* A member that is added later gets the rest, and keeps its own. */
     rig_list_all(r);
     rig_run(r, 60 * KAP_S);
     assert_true(agree(r));
@@ -319,7 +320,7 @@ TEST(the_cluster_wins_at_an_add)
     rig_pump(r);
     r->m[0].wall_off_ns = -KAP_HOUR; /* older, and wins all the same */
     rig_put(r, 0, "cpu", "cluster");
-    kap_catalog_rebase(r->m[1].catalog);
+    kap_catalog_rebase(r->m[1].catalog, KAP_STR("cluster"));
     rig_list_all(r);
     rig_run(r, 20 * KAP_S);
     for (int i = 0; i < 2; i++) {
@@ -339,7 +340,7 @@ TEST(the_cluster_wins_at_an_add)
 TEST(a_new_one_does_not_undo_what_was_changed_after_it)
 {
     struct rig *r = rig_new(2, false);
-    kap_catalog_rebase(r->m[1].catalog);
+    kap_catalog_rebase(r->m[1].catalog, KAP_STR("cluster"));
     rig_list_all(r);
     r->m[1].linked[0] = false; /* it is connected to no other member */
     rig_put(r, 1, "cpu", "v1");
@@ -364,7 +365,7 @@ TEST(a_removed_one_keeps_definitions_and_loses_tombstones)
     rig_pump(r);
     rig_drop(r, 1, "mem");
     rig_pump(r);
-    kap_catalog_detach(r->m[2].catalog);
+    kap_catalog_detach(r->m[2].catalog, KAP_STR("cluster"));
     STR_EQ(rig_get(r, 2, "cpu"), "v1");
     assert_int_equal(kap_catalog_stats(r->m[2].catalog).tombstones, 0);
     rig_put(r, 0, "cpu", "v2"); /* it does not listen any more */

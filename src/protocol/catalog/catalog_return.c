@@ -1,0 +1,96 @@
+/* A member that returns with entries whose tombstones are gone.
+ *
+ * From a snapshot or a backup: it hears a watermark whose tombstone it has never had, and does not adopt it. So the others ignore
+ * its old entries. It discards those that a peer with that watermark lacks, and then adopts it.
+ * After its removal: the entries that it has inherited from the cluster get INHERITED_STAMP, and are discarded in the same way. */
+#include "protocol/catalog/catalog_impl.h"
+
+struct walk {
+    int kind;
+    size_t i;
+};
+
+/* Members and the key ring are left out, as they are never collected. NULL: the walk has ended. */
+static struct entry *next_definition(const struct kap_catalog *c, struct walk *w)
+{
+    for (void *e; w->kind < KAP_CATALOG_KINDS; w->kind++, w->i = 0)
+        if (w->kind != KAP_CATALOG_MEMBER && w->kind != KAP_CATALOG_KEYRING &&
+            kap_map_next(c->kinds[w->kind], &w->i, NULL, &e))
+            return e;
+    return NULL;
+}
+
+/* A watermark is the stamp of a tombstone that all members have had, or just below that of another one. If the tombstone was
+ * replaced here, the result is wrong, and costs a comparison that discards nothing. */
+bool catalog_has_missed_deletions(const struct kap_catalog *c, uint64_t watermark)
+{
+    struct walk w = { 0 };
+    if (c->missed_watermark > c->watermark)
+        return true;
+    for (const struct entry *e; (e = next_definition(c, &w));)
+        if (e->e.deleted && e->e.stamp - watermark <= 1)
+            return false;
+    return true;
+}
+
+static bool is_ahead(const struct kap_catalog *c, uint64_t watermark)
+{
+    return c->watermark < watermark && watermark <= c->missed_watermark;
+}
+
+bool catalog_needs_versions(const struct kap_catalog *c, uint64_t watermark)
+{
+    struct walk w = { 0 };
+    for (const struct entry *e; (e = next_definition(c, &w));)
+        if (e->e.stamp == INHERITED_STAMP)
+            return true;
+    return is_ahead(c, watermark);
+}
+
+bool catalog_was_deleted(const struct kap_catalog *c, const struct entry *e, uint64_t watermark)
+{
+    if (e->e.deleted || e->e.foreign || e->e.kind == KAP_CATALOG_MEMBER || e->e.kind == KAP_CATALOG_KEYRING)
+        return false;
+    return e->e.stamp == INHERITED_STAMP || (is_ahead(c, watermark) && e->e.stamp <= watermark);
+}
+
+void catalog_end_return(struct kap_catalog *c, uint64_t watermark)
+{
+    if (!is_ahead(c, watermark))
+        return;
+    c->lacks_entries = true;
+    catalog_raise_watermark(c, watermark);
+}
+
+/* If all peers are partial, nobody knows what was deleted, and this member may have the last copy of an entry. */
+void catalog_keep_if_unopposed(struct kap_catalog *c)
+{
+    struct walk w = { 0 };
+    for (size_t i = 0; i < c->npeers; i++)
+        if (c->peers[i]->listed && !c->peers[i]->is_partial)
+            return;
+    for (struct entry *e; (e = next_definition(c, &w));)
+        if (e->e.stamp == INHERITED_STAMP)
+            catalog_store_version(c, e, FOREIGN_STAMP, c->config.self);
+    catalog_end_return(c, c->missed_watermark);
+}
+
+/* An entry is foreign until all members have it. Its version stays, so nothing waits for this store. */
+void catalog_settle_foreign(struct kap_catalog *c)
+{
+    struct walk w = { 0 };
+    for (size_t i = 0; i < c->npeers; i++)
+        if (c->peers[i]->listed && c->peers[i]->equal_seq != c->durable_seq)
+            return;
+    for (struct entry *e; (e = next_definition(c, &w));) {
+        if (e->e.foreign) {
+            e->e.foreign = false;
+            c->io.store(c->io.ctx, &e->e, ++c->last_token);
+        }
+    }
+}
+
+void kap_catalog_note_loss(struct kap_catalog *c)
+{
+    c->lacks_entries = true;
+}
