@@ -225,8 +225,17 @@ static enum kap_status use_file(int argc, char **argv, bool restores, struct kap
     return st;
 }
 
+/* By its real path, as the process would otherwise be named "exe". */
+static enum kap_status execute_again(char **argv, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *program = realpath("/proc/self/exe", NULL);
+    execvp(program ? program : argv[0], argv);
+    return kap_fail(err, KAP_EIO, "cannot start again: %s", strerror(errno));
+}
+
 int main(int argc, char **argv)
 {
+    char **const all_arguments = argv;
     kap_open_standard_streams();
     if (argc > 1 && kap_flags_is_help(argv[argc - 1])) {
         fputs(usage, stdout);
@@ -253,6 +262,8 @@ int main(int argc, char **argv)
         fputs(usage, stdout);
     else
         status = kap_fail(&err, KAP_EINVAL, "unknown command \"%s\"; try: kapacitord help", command);
+    if (status == KAP_OK && kap_daemon_wants_restart())
+        status = execute_again(all_arguments, &err);
     if (status == KAP_OK)
         return 0;
     kap_log(KAP_LOG_ERROR, "run", "encountered error", kap_kv_s("err", err.msg));

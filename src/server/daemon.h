@@ -21,5 +21,7 @@ typedef enum kap_status (*kap_daemon_reload_fn)(void *ctx, struct kap_config **r
 /* The configuration is borrowed until it returns. Failures name what could not be opened. */
 enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reload_fn again, void *ctx,
                                struct kap_error *err);
+/* Afterwards: whether the program is to be executed again, as the server has stopped only to take a new identity. */
+bool kap_daemon_wants_restart(void);
 
 #endif

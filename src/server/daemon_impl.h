@@ -187,6 +187,7 @@ void kap_daemon_stats(void *ctx, struct kap_stat_writer *w);
 void kap_daemon_set_up(struct kap_daemon *d);
 void kap_daemon_began_work(void *ctx);
 void kap_daemon_watch_signals(struct kap_daemon *d);
+void kap_daemon_restart(void *daemon); /* on the loop; see kap_daemon_wants_restart() */
 /* On the loop: begins the stop. The loop ends when tasks and outbox are stored, and the other members are told. */
 void kap_daemon_stop_begin(struct kap_daemon *d);
 void kap_daemon_stop_join(struct kap_daemon *d); /* after the loop has ended */

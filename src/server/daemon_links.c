@@ -288,7 +288,8 @@ struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d)
                                     .removed = removed,
                                     .has_admin = has_admin,
                                     .began_work = kap_daemon_began_work,
-                                    .replaced = replaced };
+                                    .replaced = replaced,
+                                    .restart = kap_daemon_restart };
 }
 
 void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options *ret)

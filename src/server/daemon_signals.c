@@ -8,6 +8,8 @@
 /* A signal may come to the process and to its group, as `timeout` sends it. */
 #define TWICE_NS INT64_C(1000000000)
 
+static bool wants_restart;
+
 /* A key that a running server does not apply. */
 static void add_difference(void *ctx, const char *section, const char *key)
 {
@@ -68,6 +70,7 @@ static void on_signal(uv_signal_t *handle, int signum)
         reload(d);
         return;
     }
+    wants_restart = false;
     if (d->stopping && kap_clock_mono(&kap_clock_system) - d->stopping_ns < TWICE_NS)
         return;
     if (d->stopping) {
@@ -79,6 +82,22 @@ static void on_signal(uv_signal_t *handle, int signum)
     kap_log(KAP_LOG_INFO, "run", "signal received, initializing clean shutdown...");
     kap_notify("STOPPING=1");
     kap_daemon_stop_begin(d);
+}
+
+/* The service manager is not told: it would wait for the process to end. */
+void kap_daemon_restart(void *daemon)
+{
+    struct kap_daemon *d = daemon;
+    if (d->stopping)
+        return;
+    d->stopping = wants_restart = true;
+    d->stopping_ns = kap_clock_mono(&kap_clock_system);
+    kap_daemon_stop_begin(d);
+}
+
+bool kap_daemon_wants_restart(void)
+{
+    return wants_restart;
 }
 
 void kap_daemon_watch_signals(struct kap_daemon *d)

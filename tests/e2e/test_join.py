@@ -4,6 +4,8 @@ one cluster.
 
 usage: test_join.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import contextlib
+import http.client
 import pathlib
 import shutil
 import sys
@@ -49,6 +51,39 @@ class Joining(unittest.TestCase):
         code, text = member.client('kapacitor-ctl', 'status', check=False)
         self.assertEqual(code, 0, text)
         return text
+
+    def copy_image(self, join):
+        first, *others = members = self.make(join=False)
+        first.start()
+        first.post('/tasks', task('baked'))
+        first.stop()
+        for member in others:
+            shutil.copytree(first.folder / 'data', member.folder / 'data', dirs_exist_ok=True)
+        if join:
+            self.configure(SECRET)
+        return members
+
+    def test_machines_from_one_image_form_a_cluster(self):
+        members = self.copy_image(join=True)
+        for member in members:
+            member.start(wait=False)
+
+        def has_joined(member):
+            with contextlib.suppress(OSError, http.client.HTTPException):  # It may be starting again.
+                return list(member.statuses().values()) == ['alive'] * 3
+        for member in members:
+            wait_for('all are one cluster', lambda m=member: has_joined(m), 30)
+            wait_for('the task runs', member.running, 30)
+        self.assertEqual(len({(m.folder / 'data/member.key').read_bytes() for m in members}), 3)
+
+    def test_a_copy_that_is_added_takes_a_new_identity(self):
+        first, copy, _ = self.copy_image(join=False)
+        first.start()
+        copy.start()
+        add = ('kapacitor-ctl', 'member', 'add', copy.rpc_address)
+        self.assertIn('takes a new identity', first.client(*add, check=False)[1])
+        wait_for('it is added', lambda: first.client(*add, check=False)[0] == 0)
+        wait_for('both are alive', lambda: list(first.statuses().values()) == ['alive'] * 2)
 
     def test_equal_files_make_one_cluster_also_with_users(self):
         members = self.make()

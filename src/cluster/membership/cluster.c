@@ -539,6 +539,7 @@ static void open_members(struct kap_cluster *c)
                                  .list_changed = members_list_changed,
                                  .removed = members_removed,
                                  .notice = members_notice,
+                                 .renew_identity = kap_cluster_renew_identity,
                                  .ctx = c };
     kap_cluster_join_setup(c, &config, &io);
     c->consents = kap_consents_new(c->opts.clock);

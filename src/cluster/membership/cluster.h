@@ -36,6 +36,8 @@ struct kap_cluster_io {
     void (*began_work)(void *ctx);
     /* An older process at addr has the identity of this one: this one must end at once. */
     void (*replaced)(void *ctx, const char *addr);
+    /* The server is to stop and start again. The loop's thread. */
+    void (*restart)(void *ctx);
 };
 
 struct kap_cluster_options {

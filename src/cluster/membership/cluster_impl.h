@@ -126,6 +126,7 @@ bool kap_cluster_has_definitions(const struct kap_cluster *c);
 /* cluster_recovery.c */
 enum kap_status kap_cluster_read_former(struct kap_cluster *c, struct kap_error *err);
 void kap_cluster_forget_former(struct kap_cluster *c);
+bool kap_cluster_renew_identity(void *cluster, struct kap_str address); /* see struct kap_members_io */
 void kap_cluster_copy_list(struct kap_cluster *c);
 void kap_cluster_end_recovery(struct kap_cluster *c); /* the server works */
 /* cluster_join.c */

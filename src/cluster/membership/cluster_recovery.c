@@ -20,6 +20,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#define COPIED "server.id.copied" /* This file has an ID that the next start gives up. */
 enum { LIST_BYTES = 1 << 20 };
 
 static char *path_of(const char *data_dir, const char *name)
@@ -208,9 +209,38 @@ enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_l
     return KAP_OK;
 }
 
+bool kap_cluster_renew_identity(void *cluster, struct kap_str address)
+{
+    struct kap_cluster *c = cluster;
+    KAP_AUTO_FREE char *path = path_of(c->opts.data_dir, COPIED);
+    if (kap_file_replace(path, kap_str(c->opts.identity->server_id), NULL) != KAP_OK)
+        return false;
+    kap_log(KAP_LOG_WARN, "cluster", "another server has the ID of this one, which starts again with a new identity",
+            kap_kv_n("addr", address));
+    kap_loop_post(c->opts.loop, c->io.restart, c->io.ctx);
+    return true;
+}
+
+/* Definitions and states stay. The file is removed last, so an interrupted start repeats all steps. */
+static enum kap_status replace_copied_identity(const struct kap_cluster_options *opts, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = path_of(opts->data_dir, COPIED), *key = path_of(opts->data_dir, "member.key");
+    struct kap_catalog_db *db;
+    kap_uuid copied;
+    if (kap_identity_read(opts->data_dir, COPIED, copied, NULL) != KAP_OK || !copied[0])
+        return KAP_OK;
+    KAP_TRY(kap_catalog_db_open(opts->data_dir, &db, err));
+    kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(copied));
+    kap_catalog_db_close(db);
+    (void)unlink(key);
+    KAP_TRY(kap_identity_renew(opts->data_dir, NULL, opts->identity, err));
+    return unlink(path) == 0 ? KAP_OK : kap_fail(err, KAP_EIO, "cannot remove %s: %s", path, strerror(errno));
+}
+
 enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_lost_rows, struct kap_error *err)
 {
     const struct kap_config_cluster *config = kap_config_section(opts->config, "cluster");
+    KAP_TRY(replace_copied_identity(opts, err));
     struct found f = { .self = opts->identity->server_id, .listed = kap_map_new() };
     const enum kap_status st = mend_list(opts, has_lost_rows, &f, err);
     const bool is_unknown = st == KAP_OK && (has_lost_key(opts, &f) || opts->identity->is_lost) && f.members > 1;

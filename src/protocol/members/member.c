@@ -217,6 +217,7 @@ struct kap_members *kap_members_new(const struct kap_members_config *config, con
     m->io = *io;
     m->catalog = config->catalog;
     m->random = config->random;
+    m->process = kap_random_system_seed() | 1;
     m->keyring = config->keyring;
     members_info_copy(&m->self, &config->self);
     char *said = kap_asprintf("%.*s %.*s %.*s", KAP_STR_ARG(config->self.gossip_address),

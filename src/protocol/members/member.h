@@ -80,6 +80,8 @@ struct kap_members_io {
     void (*event)(void *ctx, const char *text, struct kap_str member);
     /* See protocol/catalog/outline.h; NULL: all of the blob counts. */
     uint64_t (*contents)(void *ctx, const struct kap_catalog_entry *e);
+    /* This server is alone, and a process at that address has its ID: it is to start again with a new identity. False: it cannot. */
+    bool (*renew_identity)(void *ctx, struct kap_str address);
 };
 
 /* [cluster] join */

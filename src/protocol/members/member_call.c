@@ -65,6 +65,7 @@ struct asked *members_call(struct kap_members *m, const struct target *to, Kap__
     Kap__Rpc__MemberInfo *items = KAP_ARRAY(Kap__Rpc__MemberInfo, m->n + 1);
     Kap__Rpc__MemberInfo **refs = KAP_ARRAY(Kap__Rpc__MemberInfo *, m->n + 1);
     call.kind = kind;
+    call.process = m->process;
     call.cluster_id = kap_pb(kap_str(m->cluster_id));
     call.member_id = kap_pb(kap_str(about));
     call.caller = &caller;
@@ -456,6 +457,7 @@ static void reply_with(struct kap_members *m, uint64_t call, enum kap_status sta
     if (status != KAP_OK)
         ans.text = kap_pb(kap_str(err->msg));
     ans.member = &self;
+    ans.process = m->renews ? 0 : m->process;
     ans.reached = kap_pb(kap_str(reached));
     ans.standing = standing;
     kap_rpc_pack(&b, &ans.base);
@@ -654,6 +656,24 @@ static enum kap_status remove_for(struct kap_members *m, const Kap__Rpc__MemberC
     return KAP_OK;
 }
 
+/* Only the owner of this server's key can make it take a new identity. */
+static enum kap_status check_identity(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
+                                      struct kap_str key, struct kap_error *err)
+{
+    if (call->kind == KAP__RPC__MEMBER_CALL__KIND__PREPARE && call->caller && members_is_copy(m, from, call->process) &&
+        members_key_fits(m, &m->self, key))
+        members_yield_identity(m, kap_pb_str(call->caller->rpc_address));
+    /* The adoption may be meant for another copy, which KAP_ESTATE would take off the list. It is repeated at the next hello. */
+    if (call->kind == KAP__RPC__MEMBER_CALL__KIND__ADOPT && (m->renews || (!m->was_prepared && members_may_be_copy(m))))
+        return kap_fail(err, KAP_ETIMEOUT, "%.*s is starting", KAP_STR_ARG(m->self.rpc_address));
+    if (!m->renews)
+        return KAP_OK;
+    return kap_fail(err, KAP_ESTATE,
+                    "the data folder of %.*s is a copy of another server's, so it takes a new identity now: add it "
+                    "again in a moment",
+                    KAP_STR_ARG(m->self.rpc_address));
+}
+
 void kap_members_request(struct kap_members *m, struct kap_str from, struct kap_str key, uint64_t call_id,
                          struct kap_str bytes)
 {
@@ -663,11 +683,17 @@ void kap_members_request(struct kap_members *m, struct kap_str from, struct kap_
         members_reply(m, call_id, kap_fail(&err, KAP_EINVAL, "the call cannot be read"), &err);
         return;
     }
-    enum kap_status status = KAP_OK;
+    enum kap_status status = check_identity(m, call, from, key, &err);
+    if (status != KAP_OK) {
+        members_reply(m, call_id, status, &err);
+        kap__rpc__member_call__free_unpacked(call, NULL);
+        return;
+    }
     switch (call->kind) {
     case KAP__RPC__MEMBER_CALL__KIND__PREPARE:
         status = may_be_added(m, call, from, key, &err);
         if (status == KAP_OK) {
+            m->was_prepared = true;
             find_caller(m, call, from, key, call_id);
             kap__rpc__member_call__free_unpacked(call, NULL);
             return;

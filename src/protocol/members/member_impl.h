@@ -66,7 +66,19 @@ struct kap_members {
     kap_uuid adopting[KAP_MEMBERS_MAX]; /* listed by us, and not seen in our cluster yet */
     size_t n_adopting;
     struct join *join;
+    uint64_t process;  /* tells this server from a copy of its data */
+    bool was_prepared; /* This process has agreed to be added. */
+    bool renews;       /* see kap_members_io.renew_identity */
 };
+
+static inline bool members_is_copy(const struct kap_members *m, struct kap_str id, uint64_t process)
+{
+    return kap_str_is(id, m->self.id) && process && process != m->process;
+}
+
+/* member_join.c: another process has this server's ID. */
+void members_yield_identity(struct kap_members *m, struct kap_str address);
+bool members_may_be_copy(const struct kap_members *m); /* It is alone, and has not yet asked all addresses of `join`. */
 
 /* --- member.c --- */
 

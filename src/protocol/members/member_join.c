@@ -19,6 +19,8 @@
  *
  * A new server at the address of a member that does not run any more takes its place in the list: its data were lost.
  *
+ * Machines from one image have one ID. A server that is alone and finds its ID in another process takes a new identity.
+ *
  * Trust. With a shared secret both sides prove that they have it, for their keys. With a CA the certificates do.
  * Without both, a server adds only those that it finds at an address of its own list, and none if it has an admin. */
 #include "protocol/members/member_join_impl.h"
@@ -109,6 +111,25 @@ void members_join_added(struct kap_members *m)
     m->join->was_removed = false;
     m->join->refusals = 0;
     join_set_text(&m->join->exclusion, NULL);
+}
+
+bool members_may_be_copy(const struct kap_members *m)
+{
+    return m->n == 1 && m->join->n > 0 && m->join->round_at_ns == 0;
+}
+
+void members_yield_identity(struct kap_members *m, struct kap_str address)
+{
+    struct join *j = m->join;
+    if (m->n > 1 || j->was_removed || j->stopped)
+        return;
+    j->stopped = m->renews = true;
+    const bool restarts = m->io.renew_identity && m->io.renew_identity(m->io.ctx, address);
+    kap_free(j->exclusion);
+    j->exclusion = kap_asprintf("this server has the same ID as %.*s, as its data folder is a copy: %s",
+                                KAP_STR_ARG(address),
+                                restarts ? "it starts again with a new one"
+                                         : "it cannot store a new one; make the folder writable, and restart it");
 }
 
 static void note_refusal(struct kap_members *m, struct place *p, const char *why)

@@ -17,6 +17,7 @@ struct place {
     char *refusal; /* of our request by that server, or of its request by this one; NULL: none */
     bool is_known; /* somebody answered */
     bool is_old;   /* a version without this protocol */
+    bool is_copy;  /* another process with the ID of this server */
     bool defines, forms, removed_us;
     uint32_t members;
     kap_uuid id, cluster_id;

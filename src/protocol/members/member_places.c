@@ -26,13 +26,14 @@ void members_join_standing(const struct kap_members *m, struct kap_str caller, K
 
 bool join_is_own(const struct kap_members *m, const struct place *p)
 {
-    return kap_str_is(m->self.rpc_address, p->address) || (p->is_known && strcmp(p->id, m->self.id) == 0);
+    return kap_str_is(m->self.rpc_address, p->address) ||
+           (p->is_known && !p->is_copy && strcmp(p->id, m->self.id) == 0);
 }
 
 /* Another server that is not in our cluster, and was not removed from it. */
 bool join_is_other(const struct kap_members *m, const struct place *p)
 {
-    return p->is_known && !join_is_own(m, p) && strcmp(p->cluster_id, m->cluster_id) != 0 &&
+    return p->is_known && !p->is_copy && !join_is_own(m, p) && strcmp(p->cluster_id, m->cluster_id) != 0 &&
            !kap_catalog_was_dropped(m->catalog, KAP_CATALOG_MEMBER, kap_str(p->id));
 }
 
@@ -147,6 +148,11 @@ void members_join_heard(struct kap_members *m, const struct asked *a, const Kap_
     if (j->stopped)
         return;
     p->is_known = take_answer(p, ans, key);
+    p->is_copy = ans && p->is_known && members_is_copy(m, kap_str(p->id), ans->process);
+    if (p->is_copy)
+        members_yield_identity(m, kap_str(p->address));
+    if (m->renews)
+        return;
     join_set_text(&p->why, p->is_known ? NULL : ans ? "no member answers there" : err->msg);
     if (!join_is_other(m, p))
         p->apart_ns = 0;
@@ -213,6 +219,11 @@ void kap_members_join_problems(const struct kap_members *m, int64_t now_ns,
         if (join_is_own(m, p))
             continue;
         any = any || p->is_known;
+        if (p->is_known && p->is_copy && p->members > 1) {
+            KAP_AUTO_FREE char *text = kap_asprintf(
+                "%s runs as this member too: stop the copy, and delete its data folder", p->address);
+            fn(ctx, text, false);
+        }
         if (!p->is_known)
             kap_buf_addf(&silent, "%s%s (%s)", silent.n ? ", " : "", p->address, p->why ? p->why : "not asked yet");
         if (!join_is_other(m, p) || !p->apart_ns || is_reported_elsewhere(j, p))

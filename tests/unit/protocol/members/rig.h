@@ -41,6 +41,7 @@ struct rig_member {
     size_t n_rows, rows_cap;
     uint64_t watermark;
     /* What was heard. */
+    bool renews;
     int changed, conflicts, ahead, bad, full, store_failed, times_removed, notices, life;
     char loser[64], winner[64];
     uint64_t done_token, finished_token;
@@ -281,6 +282,13 @@ static inline bool rig_is_gone(void *ctx, const char *member)
     return i < 0 || !r->m[i].up;
 }
 
+static inline bool rig_renew_identity(void *ctx, struct kap_str address)
+{
+    struct rig_member *m = ctx;
+    m->renews = !m->disk_fails;
+    return m->renews;
+}
+
 /* ---- life ---- */
 
 static inline void rig_start(struct rig *r, int number)
@@ -311,7 +319,7 @@ static inline void rig_start(struct rig *r, int number)
     const struct kap_members_io members_io = { rig_call,     rig_reply,          rig_caller,
                                                rig_finished, rig_set_cluster_id, rig_list_changed,
                                                rig_removed,  rig_members_notice, m,
-                                               rig_consents, rig_is_gone };
+                                               rig_consents, rig_is_gone,        .renew_identity = rig_renew_identity };
     struct kap_members_config c = { .cluster_id = kap_str(m->cluster_id),
                                     .catalog = m->catalog,
                                     .random = &m->random,

@@ -119,6 +119,49 @@ TEST(all_that_start_at_once_are_one_cluster)
     }
 }
 
+static struct rig *copy_image(int n, uint64_t seed)
+{
+    struct rig *r = equal_files(n, seed);
+    for (int i = 0; i < n; i++) {
+        wipe(r, i);
+        memmove(r->m[i].id, r->m[0].id, sizeof r->m[i].id);
+        memmove(r->m[i].cluster_id, r->m[0].cluster_id, sizeof r->m[i].cluster_id);
+        memmove(r->m[i].key, r->m[0].key, sizeof r->m[i].key);
+    }
+    return r;
+}
+
+TEST(machines_from_one_image_form_a_cluster)
+{
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
+        struct rig *r = copy_image(2 + (int)(seed % 3), seed);
+        for (int second = 0; second < 20; second++) {
+            for (int i = 0; i < r->n; i++) {
+                if (r->m[i].renews)
+                    wipe(r, i);
+                r->m[i].renews = false;
+                if (!r->m[i].up && (second > 12 || kap_random_below(&r->random, 3) == 0))
+                    rig_start(r, i);
+            }
+            rig_run(r, KAP_S);
+        }
+        must_be_one(r, seed, 20);
+        rig_free(r);
+    }
+}
+
+TEST(a_copy_that_cannot_store_a_new_identity_is_excluded)
+{
+    struct rig *r = copy_image(2, 0);
+    r->m[0].disk_fails = r->m[1].disk_fails = true;
+    start_all(r);
+    rig_run(r, 30 * KAP_S);
+    const char *first = kap_members_exclusion(r->m[0].members),
+               *why = first ? first : kap_members_exclusion(r->m[1].members);
+    assert_true(why && strstr(why, "cannot store a new one"));
+    rig_free(r);
+}
+
 /* In any order, with names that are not resolvable at first. */
 TEST(the_order_of_the_starts_does_not_matter)
 {
