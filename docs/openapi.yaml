@@ -2988,7 +2988,7 @@ paths:
     get:
       operationId: listForwarding
       tags: [cluster]
-      summary: List the databases with write forwarding.
+      summary: List the databases with write forwarding or a rule for equal points.
       responses:
         '200':
           description: The databases.
@@ -3005,23 +3005,25 @@ paths:
                       properties:
                         name: {type: string}
                         forward: {type: boolean}
+                        equal-points: {type: string, enum: [auto, each, once]}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     post:
       operationId: setForwarding
       tags: [cluster]
-      summary: Enable or disable write forwarding for a database.
-      description: With it, a member in a minority answers writes with 503, so that clients use another member.
+      summary: Set write forwarding for a database, its rule for equal points, or both.
+      description: With forwarding, a member in a minority answers writes with 503, so that clients use another member.
       requestBody:
         required: true
         content:
           application/json:
             schema:
               type: object
-              required: [name, forward]
+              required: [name]
               properties:
                 name: {type: string, description: Name of the database.}
                 forward: {type: boolean}
+                equal-points: {type: string, enum: [auto, each, once]}
       responses:
         '204': {description: Changed for the whole cluster.}
         '400': {$ref: '#/components/responses/BadRequest'}

@@ -23,6 +23,15 @@ def kill_a_member(scene):
 # Writes
 
 
+@case('LinesWithoutTime', members=2, is_quick=True)
+def write_a_line_without_a_time_to_all(scene):
+    scene.start()
+    for member in scene.members * 3:
+        member.write('job failed=1')
+    yield {'database': 'machine'}
+    scene.first.client('kapacitor-ctl', 'equal-points', 'once', 'machine')
+
+
 # Recovery and transfer of state
 
 

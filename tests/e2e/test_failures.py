@@ -324,7 +324,7 @@ class Failures(unittest.TestCase):
 
     def test_points_that_are_sent_again_to_one_member_raise_nothing(self):
         lines = '\n'.join(f'm,id=x v={20 * (n % 2)} {n}' for n in range(1, 7))
-        for member in self.cluster.members * 2:
+        for member in self.cluster.members:
             member.write(lines, 'd', 'r', 's')
             wait_for('the events arrive', lambda: len(self.sink.all()) >= 6)
         self.send()

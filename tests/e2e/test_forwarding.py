@@ -171,8 +171,69 @@ class Forwarding(unittest.TestCase):
         for member in (a, b, c):
             wait_for(f'{member.hostname} has the other database', lambda m=member: self.sum_at(m, 'other') == 3)
 
+    def set_equal_points(self, rule):
+        self.members[0].client('kapacitor-ctl', 'equal-points', rule, 'd')
+        for member in self.members:
+            wait_for('all know the rule', lambda m=member: m.client('kapacitor-ctl', 'equal-points', 'list')[1].split() == [rule, 'd'])
+
+    def expect_count(self, n):
+        """Of the points since the last call, and of those that two nodes have looped back. A marker of 1000 ends them."""
+        self.total += n + 1000
+        self.members[0].write(f'm v=1000 {self.total}', 'd', 'r', 's')
+        for member, (task, factor) in itertools.product(self.members, (('sum', 1), ('looped', 2))):
+            wait_for('the marker', lambda m=member, t=task, f=factor: (self.sum_at(m, t) or 0) > f * self.total - 500)
+            self.assertEqual(self.sum_at(member, task), factor * self.total, task)
+
+    def test_equal_events_count_as_on_a_single_server(self):
+        a, b = self.make(names=('serverA', 'serverB'), config='[[udp]]\n  enabled = true\n  bind-address = "127.0.0.1:UDP_PORT"\n'
+                                                              '  database = "d"\n  retention-policy = "r"\n')
+        total = "stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')\n"
+        loop = "stream|from().measurement('m')|delete().tag('host')|kapacitorLoopback().database('loop').retentionPolicy('r')\n"
+        self.define('looped', total, 2, 'loop')
+        self.define('sum', total + loop * 2, 2)
+        self.total = 0
+
+        def write(line, *members):
+            for member in members:
+                member.write(line, 'd', 'r', 's')
+        write('m v=1 1', a, a, b, a, b)
+        hosts = '\n'.join(f'm,host=h{n} v=1 1' for n in range(50))
+        write(hosts, a, b, b)
+        self.assertEqual(b.request('POST', '/write?db=d&rp=r&precision=s', hosts, {'User-Agent': 'InfluxDBClient'})[0], 204)
+        self.expect_count(103)
+        wait_for('the copies are counted', lambda: self.stat(b, 'copies') == 102)
+        self.assertIn('left out 102 points of the database "d" as copies', b.client('kapacitor', 'explain', '-wait', '0s', 'sum')[1])
+        with ThreadPoolExecutor(8) as pool, socket.socket(type=socket.SOCK_DGRAM) as udp:
+            list(pool.map(lambda _: write('m v=1 2', b), range(40)))
+            for _ in range(5):
+                udp.sendto(b'm v=1 3', ('127.0.0.1', a.udp))
+        wait_for('the datagrams', lambda: self.sum_at(a) >= self.total + 45)
+        write('m v=1', a, b, a, b)
+        self.expect_count(49)
+
+        a.kill(signal.SIGSTOP)
+        with self.assertRaises(OSError):
+            a.request('POST', '/write?db=d&rp=r&precision=s', 'm v=1 4', timeout=0.1)
+        a.kill(signal.SIGCONT)
+        write('m v=1 4', a, a)
+        self.expect_count(2)
+        for member in a, b:
+            member.stop()
+            member.start()
+            wait_for('it is ready', lambda m=member: m.request('GET', '/ready')[0] == 200 and len(m.running()) == 2)
+        write('m v=1 2', b, b, b)  # The first one may repeat a write that the former process has not confirmed.
+        self.expect_count(2)
+
+        self.set_equal_points('each')
+        write('m v=1 5', a, b, a, b)
+        self.expect_count(4)
+        self.set_equal_points('once')
+        for member in (a, b) * 3:
+            member.write('m,host=job v=1\nm v=1 6', 'd', 'r')
+        self.expect_count(4)
+
     def test_a_point_counts_once_whoever_is_sent_it(self):
-        """All members, one, or some; with forwarding and without; and again to one that has answered."""
+        """All members, one, or some; with forwarding and without; and, with `equal-points once`, again to one that has answered."""
         members = self.make()
         sink = Sink()
         self.addCleanup(sink.close)
@@ -183,6 +244,7 @@ class Forwarding(unittest.TestCase):
         for i, line in enumerate(lines):
             for member in members[:1 + i % 3]:
                 member.write(line, 'd', 'r', 's')
+        self.set_equal_points('once')
         members[0].client('kapacitor-ctl', 'forwarding', 'off', 'd')
         for member in members:
             wait_for('all know', lambda m=member: 'd' not in m.client('kapacitor-ctl', 'forwarding', 'list')[1])

@@ -115,7 +115,7 @@ class Once(unittest.TestCase):
         self.assertEqual(outs[0], outs[2])
         self.assertEqual([row[1] for row in outs[0]], [200 + i for i in range(len(outs[0]))])
         # known points are not posted again
-        self.members[1].write('m v=10 10', 'd', 'r', 's')
+        self.assertEqual(self.members[1].request('POST', '/write?db=d&rp=r&precision=s', 'm v=10 10', {'User-Agent': 'InfluxDBClient'})[0], 204)
         self.write(11)
         for member in self.members:
             wait_for('the next one has gone through', lambda m=member: self.out(m) != outs[0] and self.posted(sink)[-1] == 11)

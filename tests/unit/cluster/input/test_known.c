@@ -396,7 +396,32 @@ TEST(a_point_counts_as_often_as_one_member_has_confirmed_it)
 
 TEST(the_stored_points_of_protocol_5_are_recognised)
 {
-    static const uint64_t stored[] = { STORED }; /* by release 0.3.0 */
+    static const uint64_t stored[] = {
+        0x401,
+        0x3,
+        0,
+        0x8000000000000000,
+        0x1,
+        0x2,
+        0x3,
+        0x1,
+        0x17fb16d83be00000,
+        0x17fb16d8777aca00,
+        0x17fb16d8b3159400,
+        0x2,
+        0x87a77ff8db465ca7,
+        0x3c5c5b7df02540d3,
+        0x17e5d8149,
+        0x17fb16d8777aca00,
+        0,
+        0x17fb16d8777aca00,
+        0x1,
+        0x21be619e3,
+        0x17fb16d8b3159400,
+        0,
+        0x17fb16d8b3159400,
+        0x2,
+    }; /* by release 0.3.0 */
     static const char lines[] = "cpu,host=a v=1,w=2i 1\nlog text=\"x\" 2\n";
     struct kap_known *k = kap_known_read(kap_strn((const char *)stored, sizeof stored));
     assert_non_null(k);
