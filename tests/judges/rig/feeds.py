@@ -62,6 +62,11 @@ class Feed:
             if self.kind == 'telegraf':
                 self.outputs[member.name] = self.output(lambda: member)
 
+    def disregard(self, member: Member) -> None:
+        """It was removed. A point that is sent to it has not reached the cluster, which gets it with its own next write."""
+        if self.kind == 'telegraf':
+            self.outputs[member.name].offered = {}
+
     def remove(self, member: Member) -> None:
         with self.lock:
             if self.kind == 'telegraf':

@@ -63,6 +63,8 @@ SCENARIOS = [
              ((12, 'replace', 'first'), (22, 'replace', 'second'), (32, 'replace', 'third')), 55, spares=3),
     Scenario('gone-for-good', 'the member that delivers dies and is removed 15 s later; its data are still sent', 'telegraf',
              ((15, 'kill', 'first'), (30, 'remove', 'first')), 60, KILLED),
+    Scenario('removed-in-the-dark', 'the member that delivers is cut off, removed, and reached again', 'telegraf',
+             ((14, 'dark', 'first'), (32, 'remove', 'first'), (46, 'heal')), 72, SILENT),
     Scenario('disk-full', 'the disk of the member that delivers is full for 30 s', 'telegraf',
              ((15, 'fill', 'first'), (45, 'free', 'first')), 65, disk_mb=24),
     Scenario('disk-full-then-all', 'a member whose disk was full for a moment leads after a restart of all', 'balancer',
