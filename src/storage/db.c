@@ -6,6 +6,7 @@
 #include "base/files.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "storage/sync.h"
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -380,17 +381,19 @@ static bool run_group(struct kap_db *db, struct operation **group, struct operat
     return any && whole == KAP_OK;
 }
 
-static void sync_log(struct kap_db *db)
+/* A failure counts as a failed write. */
+static bool sync_log(struct kap_db *db)
 {
     /* The log never takes locks of its own, so a second descriptor is safe (SQLite's locks sit on the main
      * file). */
     if (db->wal_fd < 0)
-        db->wal_fd = open(db->wal_path, O_RDONLY | O_CLOEXEC);
-    if (db->wal_fd >= 0)
-        fdatasync(db->wal_fd);
+        db->wal_fd = open(db->wal_path, O_RDWR | O_CLOEXEC);
+    const bool is_synced = db->wal_fd < 0 || kap_sync_log_file(db->wal_fd, db->wal_path, &db->connection);
     kap_lock(&db->lock);
     db->stats.syncs++;
+    db->failing = db->failing || !is_synced;
     kap_unlock(&db->lock);
+    return is_synced;
 }
 
 /* Takes a group off the queue; NULL when there is none. */
@@ -503,10 +506,8 @@ static void *writer(void *arg)
         if ((group || db->failing) && run_group(db, &group, &answered) && sync_at_ns == INT64_MAX)
             sync_at_ns = now_ns() + SYNC_BEHIND_MS * KAP_MS;
         retry_at_ns = now_ns() + RETRY_MS * KAP_MS;
-        if (db->lazy ? sync_wanted : sync_at_ns <= now_ns()) {
-            sync_log(db);
-            sync_at_ns = INT64_MAX;
-        }
+        if (db->lazy ? sync_wanted : sync_at_ns <= now_ns())
+            sync_at_ns = sync_log(db) ? INT64_MAX : now_ns() + KAP_SYNC_AGAIN_NS;
         kap_lock(&db->lock);
         size_t n, bytes;
         count(answered, &n, &bytes);

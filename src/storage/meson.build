@@ -15,5 +15,6 @@ sources += files(
     'salvage.c',
     'seglog.c',
     'segment.c',
+    'sync.c',
     'write_behind.c',
 )

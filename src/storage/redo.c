@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/data/binary.h"
 #include "storage/damage.h"
+#include "storage/sync.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -140,11 +141,10 @@ enum kap_status kap_redo_write(struct kap_redo *r, struct kap_error *err)
     return KAP_OK;
 }
 
-void kap_redo_sync(struct kap_redo *r)
+bool kap_redo_sync(struct kap_redo *r)
 {
-    if (r->unsynced)
-        fdatasync(r->fds[r->turn & 1]);
-    r->unsynced = false;
+    r->unsynced = r->unsynced && !kap_sync_log_file(r->fds[r->turn & 1], r->paths[r->turn & 1], NULL);
+    return !r->unsynced;
 }
 
 size_t kap_redo_bytes(const struct kap_redo *r)
@@ -154,7 +154,7 @@ size_t kap_redo_bytes(const struct kap_redo *r)
 
 void kap_redo_turn(struct kap_redo *r)
 {
-    kap_redo_sync(r);
+    (void)kap_redo_sync(r);
     r->turn++;
     r->at = 0;
     kap_buf_done(&r->out); /* a burst may have made it large */
@@ -169,7 +169,8 @@ static void mark_files(const struct kap_redo *r)
     for (int i = 1; i >= 0; i--) {
         struct block head = { .turn = (uint64_t)i, .hash = hash_of((uint64_t)i, "", 0) };
         memcpy(head.magic, magic, sizeof magic);
-        if (pwrite(r->fds[i], &head, sizeof head, 0) != (ssize_t)sizeof head || fdatasync(r->fds[i]) != 0)
+        if (pwrite(r->fds[i], &head, sizeof head, 0) != (ssize_t)sizeof head ||
+            !kap_sync_log_file(r->fds[i], r->paths[i], NULL))
             return;
     }
 }
@@ -200,7 +201,7 @@ void kap_redo_close(struct kap_redo *r, bool is_done)
 {
     if (!r)
         return;
-    kap_redo_sync(r);
+    (void)kap_redo_sync(r);
     for (int i = 0; i < 2; i++) {
         if (r->fds[i] >= 0)
             close(r->fds[i]);

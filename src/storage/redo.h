@@ -36,7 +36,7 @@ enum kap_status kap_redo_write(struct kap_redo *r, struct kap_error *err);
 /* After a failed write: whether the disk has room for so many bytes, and some more: else a few bytes in a last page would end
  * a full disk for a moment. */
 enum kap_status kap_redo_find_room(const struct kap_redo *r, size_t bytes, struct kap_error *err);
-void kap_redo_sync(struct kap_redo *r);
+bool kap_redo_sync(struct kap_redo *r);          /* false: it has to be called again */
 size_t kap_redo_bytes(const struct kap_redo *r); /* in the file that is being written */
 /* The other file's turn: the database has all that is in that, durably. Syncs the present one. */
 void kap_redo_turn(struct kap_redo *r);

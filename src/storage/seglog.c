@@ -4,6 +4,7 @@
 
 #include "base/files.h"
 #include "base/mem.h"
+#include "storage/sync.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -67,7 +68,7 @@ static void seal(const struct kap_seglog *log, struct kap_segment *s, int fd)
     KAP_AUTO_FREE char *sealed = kap_segment_path(log->opts.format, log->folder, s->number, true);
     if (log->opts.seals)
         log->opts.seals(log->opts.ctx, &end);
-    if (kap_write_at(fd, s->bytes, kap_buf_str(&end)) && fdatasync(fd) == 0) {
+    if (kap_write_at(fd, s->bytes, kap_buf_str(&end)) && kap_sync_log_file(fd, open, NULL)) {
         s->bytes += end.n;
         (void)rename(open, sealed);
     }
@@ -143,7 +144,7 @@ static enum kap_status begin_segment(struct kap_seglog *log, struct kap_error *e
     KAP_AUTO_FREE char *path = kap_segment_path(log->opts.format, log->folder, log->last_number + 1, false);
     /* A kill must not leave an empty segment, which the next start would report as damaged. */
     KAP_AUTO_FREE char *unnamed = kap_asprintf("%s/next", log->folder);
-    log->fd = open(unnamed, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    log->fd = open(unnamed, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (log->fd < 0 || !kap_write_at(log->fd, 0, kap_buf_str(&head)) || rename(unnamed, path) != 0) {
         (void)kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
         if (log->fd >= 0)
@@ -235,10 +236,8 @@ void kap_seglog_sync(struct kap_seglog *log)
 {
     if (log->fd < 0)
         return;
-    (void)fdatasync(log->fd);
-    if (log->has_new_name)
-        (void)kap_folder_sync(log->folder, NULL);
-    log->has_new_name = false;
+    (void)kap_sync_log_file(log->fd, log->folder, NULL);
+    log->has_new_name = log->has_new_name && kap_folder_sync(log->folder, NULL) != KAP_OK;
 }
 
 /* --- reading --- */
@@ -335,7 +334,7 @@ void kap_seglog_scan(const struct kap_seglog *log, struct kap_segment *s, struct
 bool kap_seglog_cut(const struct kap_seglog *log, struct kap_segment *s, uint64_t bytes)
 {
     bool is_sealed;
-    int fd = kap_segment_open_file(log->opts.format, log->folder, s->number, O_WRONLY, &is_sealed);
+    int fd = kap_segment_open_file(log->opts.format, log->folder, s->number, O_RDWR, &is_sealed);
     const bool is_cut = fd >= 0 && ftruncate(fd, (off_t)bytes) == 0;
     if (is_cut) {
         s->bytes = bytes;
@@ -349,7 +348,7 @@ void kap_seglog_continue(struct kap_seglog *log)
 {
     bool is_sealed;
     if (log->n)
-        log->fd = kap_segment_open_file(log->opts.format, log->folder, log->v[log->n - 1].number, O_WRONLY, &is_sealed);
+        log->fd = kap_segment_open_file(log->opts.format, log->folder, log->v[log->n - 1].number, O_RDWR, &is_sealed);
 }
 
 void kap_seglog_done(struct kap_seglog *log)

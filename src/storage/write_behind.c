@@ -7,6 +7,7 @@
 #include "base/spares.h"
 #include "base/thread.h"
 #include "storage/redo.h"
+#include "storage/sync.h"
 #include <fcntl.h>
 #include <sqlite3.h>
 #include <time.h>
@@ -504,9 +505,9 @@ static void *writer(void *arg)
             t.retry = now_ns() + RETRY_MS * KAP_MS;
         } else if (t.sync <= now) {
             kap_unlock(&b->lock);
-            kap_redo_sync(b->redo);
+            const bool is_synced = kap_redo_sync(b->redo);
             kap_lock(&b->lock);
-            t.sync = INT64_MAX;
+            t.sync = is_synced ? INT64_MAX : now_ns() + KAP_SYNC_AGAIN_NS;
         } else if (database_at(b, &t) <= now) {
             const bool feeds = b->older.first, went = feeds ? feed(b) : turn(b);
             t.poll = went ? 0 : now_ns() + POLL_MS * KAP_MS;

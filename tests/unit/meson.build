@@ -232,6 +232,7 @@ unit_tests = {
         'identity',
         'journal',
         'seglog',
+        'sync',
         'write_behind',
     ],
     'stream/engine': [

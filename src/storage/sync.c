@@ -1,0 +1,42 @@
+#include "storage/sync.h"
+
+#include "base/files.h"
+#include "base/log.h"
+#include "base/problems.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+enum { ATTEMPTS = 2, BLOCK_BYTES = 1 << 20 };
+
+static bool rewrite_file(int fd)
+{
+    KAP_AUTO_BUF struct kap_buf block = { 0 };
+    for (uint64_t at = 0; kap_read_at(fd, at, BLOCK_BYTES, &block); at += block.n)
+        if (block.n == 0 || !kap_write_at(fd, at, kap_buf_str(&block)))
+            return block.n == 0;
+    return false;
+}
+
+static void report_failure(const char *path, const char *error)
+{
+    kap_log_often(KAP_LOG_ERROR, "store", "a sync has failed, so the file is written again", kap_kv_s("file", path),
+                  kap_kv_s("err", error));
+    kap_problem_raise(KAP_PROBLEM_SYNC_FAILED, KAP_STR(""), "the disk has failed to store %s: %s", path, error);
+}
+
+bool kap_sync_log_file(int fd, const char *path, kap_mutex *writers)
+{
+    bool is_written = true;
+    for (int i = 0; i < ATTEMPTS && is_written; i++) {
+        if (fdatasync(fd) == 0 || errno == EINVAL) /* EINVAL: the file system has no sync */
+            return true;
+        report_failure(path, strerror(errno));
+        if (writers)
+            kap_lock(writers);
+        is_written = rewrite_file(fd);
+        if (writers)
+            kap_unlock(writers);
+    }
+    return false;
+}
