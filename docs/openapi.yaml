@@ -2154,6 +2154,7 @@ paths:
                   dead-letters:
                     type: array
                     items: {$ref: '#/components/schemas/DeadLetter'}
+                  missing: {$ref: '#/components/schemas/Missing'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/dead-letters/{letter}:

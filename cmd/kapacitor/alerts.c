@@ -1,5 +1,6 @@
 /* silence, deliveries, dead-letters: alerts beyond topics and handlers. */
 #include "base/mem.h"
+#include "base/json_member.h"
 #include "client/table.h"
 #include "commands.h"
 
@@ -243,6 +244,15 @@ static const struct kap_flag letter_flags[] = { KAP_JSON_FLAG, { 0 } };
 
 enum { LISTED = 8 }; /* columns at most */
 
+static void warn_of_missing(const json_t *answer, const char *name)
+{
+    const json_t *missing = json_object_get(answer, "missing");
+    for (size_t i = 0; i < json_array_size(missing); i++)
+        fprintf(stderr, "warning: the %s of member %s are left out until it answers: %s\n", name,
+                kap_json_get_cstr(json_array_get(missing, i), "member"),
+                kap_json_get_cstr(json_array_get(missing, i), "error"));
+}
+
 /* A list of objects under `name`: one column for each member. */
 static int list_all(struct kap_client *c, const char *name, const struct kap_column *columns,
                     const char *const *members, size_t n)
@@ -253,6 +263,7 @@ static int list_all(struct kap_client *c, const char *name, const struct kap_col
     KAP_AUTO_FREE char *path = kap_asprintf("/alerts/%s", name);
     if (kap_client_json(c, "GET", path, NULL, &answer, &err) != KAP_OK)
         return kap_program_failed(&err);
+    warn_of_missing(answer, name);
     if (kap_command_json) {
         json_t *all = json_incref(json_object_get(answer, name));
         json_decref(answer);
@@ -319,6 +330,7 @@ static enum kap_status change_all(struct kap_client *c, bool replay, struct kap_
     json_t *answer = NULL, *letter;
     size_t i;
     KAP_TRY(kap_client_json(c, "GET", "/alerts/dead-letters", NULL, &answer, err));
+    warn_of_missing(answer, "dead-letters");
     enum kap_status st = KAP_OK;
     json_array_foreach(json_object_get(answer, "dead-letters"), i, letter)
     {

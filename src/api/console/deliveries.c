@@ -10,6 +10,7 @@
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
 #include "cluster/alerts/alerts_api.h"
@@ -310,7 +311,10 @@ static void add_fare(void *ctx, const struct kap_handler_health *f)
     if (f->failing_ns)
         kap_json_member_time(&j, "failing-since", f->failing_ns);
     kap_json_object_end(&j);
-    json_object_set_new(e, "last", kap_json_tree_done(&j));
+    json_t *attempt = kap_json_tree_done(&j);
+    if (f->last.at_ns >= time_of(json_object_get(e, "last"), "time"))
+        json_object_set(e, "last", attempt);
+    json_decref(attempt);
     for (size_t i = 0; i < KAP_HISTORY_HOURS; i++)
         add_hour(day, i, f->hours[i].sent, f->hours[i].given_up);
 }
@@ -343,6 +347,69 @@ static void add_others(struct handlers *h, const json_t *answer)
         if (last && time_of(last, "time") > time_of(json_object_get(e, "last"), "time"))
             json_object_set(e, "last", last);
     }
+}
+
+/* A request reads so many of the latest deliveries, which is a day of one in a second. */
+enum { ABSENT_READ_MAX = 100000 };
+
+struct absent_handler {
+    struct kap_handler_health health;
+    bool has_sent;
+};
+
+struct absent_deliveries {
+    struct kap_arena *arena;
+    struct kap_map *handlers; /* struct absent_handler, by topic and handler */
+    kap_uuid self;
+    int64_t first_hour;
+    size_t nread;
+};
+
+/* The newest comes first. */
+static bool count_absent_delivery(void *ctx, const struct kap_recorded_delivery *d)
+{
+    struct absent_deliveries *all = ctx;
+    if (d->member.n == 0 || kap_str_is(d->member, all->self))
+        return ++all->nread < ABSENT_READ_MAX;
+    KAP_AUTO_FREE char *key = kap_asprintf("%.*s\n%.*s", KAP_STR_ARG(d->topic), KAP_STR_ARG(d->handler));
+    struct absent_handler *h = kap_map_get(all->handlers, kap_str(key));
+    if (!h) {
+        h = KAP_ARENA_NEW(all->arena, struct absent_handler);
+        h->health = (struct kap_handler_health){ kap_arena_str(all->arena, d->topic),
+                                                 kap_arena_str(all->arena, d->handler), d->last };
+        h->health.last.answer = kap_arena_str(all->arena, d->last.answer);
+        h->health.last.error = kap_arena_str(all->arena, d->last.error);
+        kap_map_put(all->handlers, kap_str(key), h);
+    }
+    h->has_sent |= d->sent;
+    if (!h->has_sent)
+        h->health.failing_ns = d->last.at_ns;
+    const int64_t hour = d->last.at_ns / KAP_HOUR - all->first_hour;
+    if (hour >= 0 && hour < KAP_HISTORY_HOURS) {
+        h->health.hours[hour].sent += d->sent;
+        h->health.hours[hour].given_up += !d->sent;
+    }
+    return ++all->nread < ABSENT_READ_MAX;
+}
+
+/* What members that are down or removed have delivered, from this member's copies of their history. */
+static void add_absent_members(const struct kap_api *api, struct kap_request *rq, struct handlers *h)
+{
+    if (kap_request_is_inner(rq))
+        return;
+    struct absent_deliveries all = { .arena = kap_request_arena(rq),
+                                     .handlers = kap_map_new(),
+                                     .first_hour = kap_clock_wall(api->clock) / KAP_HOUR - KAP_HISTORY_HOURS + 1 };
+    struct kap_history_query q = { .from_ns = all.first_hour * KAP_HOUR, .to_ns = INT64_MAX };
+    kap_uuid cluster;
+    void *one;
+    kap_cluster_get_ids(api->cluster, cluster, all.self);
+    kap_gather_absent(api, rq, &q);
+    if (kap_cluster_is_initialized(api->cluster))
+        kap_history_read(api->history, &q, &all, NULL, count_absent_delivery);
+    for (size_t i = 0; kap_map_next(all.handlers, &i, NULL, &one);)
+        add_fare(h, &((const struct absent_handler *)one)->health);
+    kap_map_free(all.handlers);
 }
 
 static const char *const states[] = { "failing", "slow", "works", "idle" };
@@ -408,6 +475,7 @@ static void list_handlers(void *ctx, struct kap_request *rq)
                                                                     KAP_STR(""));
     for (size_t i = 0; i < others.n; i++)
         add_others(&h, others.v[i].json);
+    add_absent_members(api, rq, &h);
     json_t *answer = json_object();
     json_object_set_new(answer, "handlers", sorted(&h, kap_request_is_inner(rq)));
     json_object_set_new(answer, "dead-letters", json_integer(h.dead_letters));

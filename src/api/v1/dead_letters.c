@@ -1,4 +1,5 @@
 /* /alerts/dead-letters: deliveries that were given up; to be looked at, replayed, deleted. Each member has its own, and any of them answers for all. */
+#include "api/v1/gather.h"
 #include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 #include "cluster/alerts/alerts_api.h"
@@ -7,14 +8,17 @@ static void list_letters(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_json j;
-    kap_reply_json(rq, &j);
+    struct kap_json_tree tree;
+    kap_json_tree_init(&j, &tree);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/dead-letters");
     kap_json_key(&j, "dead-letters");
     kap_alerts_write_dead_letters(api->alerts, &j);
     kap_json_object_end(&j);
-    kap_reply_body(rq, 200, NULL);
-    kap_proxy_append_lists(api, rq);
+    json_t *all = kap_json_tree_done(&j);
+    kap_gather_whole(api, rq, "dead-letters", all);
+    kap_reply_tree(rq, all);
+    json_decref(all);
 }
 
 /* "ID" or "ID/replay"; false: answered. */

@@ -141,21 +141,34 @@ static void add_answer(const struct kap_gather *g, struct kap_member_answer *fro
     }
 }
 
-void kap_gather(const struct kap_api *api, struct kap_request *rq, const struct kap_gather *g, json_t *answer)
+static void add_answers(const struct kap_api *api, const struct kap_request *rq, const struct kap_gather *g,
+                        const struct kap_member_answers *others, json_t *answer, json_int_t *total)
 {
     kap_uuid cluster = "";
+    struct absent absent = { .answer = answer, .asked = others };
+    if (kap_request_is_inner(rq))
+        return;
+    for (size_t i = 0; i < others->n; i++)
+        add_answer(g, &others->v[i], answer, total);
+    kap_cluster_get_ids(api->cluster, cluster, absent.self);
+    kap_cluster_each_member(api->cluster, note_absent, &absent);
+}
+
+void kap_gather_whole(const struct kap_api *api, struct kap_request *rq, const char *list, json_t *answer)
+{
+    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_repeat_on_all(api, rq);
+    json_int_t total = 0;
+    add_answers(api, rq, &(struct kap_gather){ .list = list }, &others, answer, &total);
+}
+
+void kap_gather(const struct kap_api *api, struct kap_request *rq, const struct kap_gather *g, json_t *answer)
+{
     json_t *all = json_incref(json_object_get(answer, g->list));
     json_int_t total = json_integer_value(json_object_get(answer, "total"));
     KAP_AUTO_BUF struct kap_buf target = { 0 };
     write_target(rq, g->offset + g->limit, &target);
     KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(api, rq, kap_buf_str(&target), KAP_STR(""));
-    for (size_t i = 0; i < others.n; i++)
-        add_answer(g, &others.v[i], answer, &total);
-    if (!kap_request_is_inner(rq)) {
-        struct absent absent = { .answer = answer, .asked = &others };
-        kap_cluster_get_ids(api->cluster, cluster, absent.self);
-        kap_cluster_each_member(api->cluster, note_absent, &absent);
-    }
+    add_answers(api, rq, g, &others, answer, &total);
     size_t found;
     json_object_set_new(answer, g->list, page_of(g, all, &found));
     json_object_set_new(answer, "total", json_integer(KAP_MAX(total, g->same ? (json_int_t)found : 0)));

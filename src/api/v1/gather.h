@@ -32,6 +32,8 @@ void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct
 /* `answer` has the first offset + limit entries of this member, and "total", how many it has. It becomes the page that was asked for, with a
  * "missing" for members that did not answer. */
 void kap_gather(const struct kap_api *api, struct kap_request *rq, const struct kap_gather *g, json_t *answer);
+/* Appends the whole `list` of each other member to that of `answer`, which gets "missing" too. */
+void kap_gather_whole(const struct kap_api *api, struct kap_request *rq, const char *list, json_t *answer);
 /* Replies with it. */
 void kap_reply_tree(struct kap_request *rq, const json_t *answer);
 
