@@ -3,18 +3,96 @@
     KAP_SOAK=1 tests/e2e/parts.py run BUILD BUILD problems.Kinds.test_MemberDown
 """
 import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import time
 
-from problem_scene import case
+from cluster import requires, self_signed, wait_for
+from endpoint import Endpoint
+from problem_scene import case, edit_config, restart
+
+RULE = """stream|from().measurement('m')|alert().crit(lambda: "v" > 1).stateChangesOnly().topic('t')"""
 
 # Members
 
 
-@case('MemberDown', members=2)
+@case('MemberDown', members=3)
 def kill_a_member(scene):
+    """Both others report it, as one alert. The restarts before it notify nobody."""
     scene.start()
+    scene.define('t', RULE)
+    scene.feed('m v=0')
+    for member, how in zip(scene.members[1:], (signal.SIGTERM, signal.SIGKILL)):
+        member.kill(how)
+        time.sleep(10)
+        member.start()
+        scene.cluster.wait_alive()
     scene.members[1].kill()
     yield {'member': scene.members[1].rpc_address}
+    assert len(scene.sink.all()) == 1, scene.sink.all()
     scene.members[1].start()
+
+
+@case('MemberStopped', members=2)
+def stop_a_member(scene):
+    scene.start()
+    scene.members[1].stop()
+    yield {'member': scene.members[1].rpc_address}
+    scene.members[1].start()
+
+
+@case('MemberDegraded', members=2)
+def gossip_without_the_key(scene):
+    other = scene.members[1]
+    scene.start()
+    edit_config(other, '[cluster]', '[cluster]\ngossip-plain-text = true')
+    other.kill()
+    other.start()
+    yield {'member': other.rpc_address}
+    other.write_config()
+    restart(other)
+
+
+@case('MemberNotReady', members=2)
+def hold_up_the_transfer_of_a_task(scene):
+    other = scene.members[1]
+    impairment = scene.allow_impairment(other, 'no-transfers')
+    scene.start()
+    scene.define('t', RULE)
+    wait_for('the task runs', other.running)
+    other.stop()
+    impairment.touch()
+    other.start()
+    yield {'member': other.rpc_address}
+    assert len(scene.list_problems('MemberNotReady')[0]['members']) == 2
+    impairment.unlink()
+
+
+def shift_clock(scene, member, seconds):
+    library = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'))
+    scene.preload(member, library, f'FAKETIME={seconds:+d}s', 'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0')
+
+
+@case('ClocksDiffer', members=3)
+def set_a_clock_back(scene):
+    other = scene.members[2]
+    shift_clock(scene, other, -40)
+    scene.start()
+    yield {'member': other.rpc_address}
+    del other.command
+    restart(other)
+
+
+@case('JoinFails', members=2)
+def only_observe_another_server(scene):
+    edit_config(scene.first, '[cluster]', f'[cluster]\ngossip-join = ["127.0.0.1:{scene.members[1].gossip}"]')
+    for member in reversed(scene.members):
+        member.start()
+    scene.first.post('/alerts/topics/kapacitor/handlers', {'id': 'ops', 'kind': 'post', 'options': {'url': scene.sink.url}})
+    yield {}
+    scene.cluster.join()
 
 
 # Settings of the cluster
@@ -66,6 +144,59 @@ def crash_when_the_log_has_deleted_unsaved_points(scene):
 # Tasks
 
 
+@case('TaskFails', members=2)
+def leave_out_a_field(scene):
+    scene.start()
+    scene.define('t', """stream|from()|eval(lambda: "n" + 1.0).as('x')""")
+    feeder = scene.feed('m v=1')
+    yield {'task': 't'}
+    rules = scene.first.request('GET', '/api/v1/rules')[1]
+    assert '"err"' in rules and 'invalid math operator' in rules, rules
+    feeder.lines = lambda: 'm n=1'
+
+
+@case('DataStopped')
+def stop_the_writer(scene):
+    scene.start()
+    scene.define('t', RULE)
+    scene.first.write('m v=0')
+    yield {}
+    scene.feed('m v=0')
+
+
+@case('NoData')
+def write_nothing(scene):
+    scene.start()
+    scene.define('t', RULE)
+    yield {}
+    scene.feed('m v=0')
+
+
+@case('GroupsGrow')
+def write_each_host_once(scene):
+    scene.allow_impairment(scene.first, 'fast-workers').touch()
+    scene.start()
+    scene.define('t', "stream|from().groupBy('host')|derivative('v')")
+    scene.feed('m,host=a v=0')
+    time.sleep(5)
+    scene.first.write(''.join(f'm,host=h{i} v=0\n' for i in range(2000)))
+    yield {'task': 't'}
+    scene.first.client('kapacitor', 'disable', 't')
+
+
+@case('OutputWaits')
+def refuse_the_points_of_a_task(scene):
+    status = 503
+    store = Endpoint(lambda request: status if request.path.startswith('/write') else 204)
+    scene.callback(store.close)
+    scene.first.set_influxdb(f'[[influxdb]]\nenabled = true\nname = "main"\nurls = ["{store.url}"]\ndisable-subscriptions = true\n')
+    scene.start()
+    scene.define('t', "stream|from()|influxDBOut().database('out')")
+    scene.feed('m v=0')
+    yield {'influxdb': 'main'}
+    status = 204
+
+
 # Memory
 
 
@@ -78,10 +209,179 @@ def crash_when_the_log_has_deleted_unsaved_points(scene):
 # Handlers
 
 
+@case('HandlerFails', is_quick=True)
+def refuse_an_alert(scene):
+    scene.start()
+    hook = scene.open_sink(403)
+    scene.add_handler('t', 'hook', hook)
+    scene.define('t', RULE)
+    scene.first.write('m v=2')
+    yield {'of': 't', 'handler': 'hook'}
+    assert scene.sink.all()[0].event['id'] == 'HandlerFails{handler="hook",of="t",severity="critical"}'
+    hook.status = 200
+    scene.first.client('kapacitor', 'dead-letters', 'replay', 'all')
+
+
+@case('NobodyReached')
+def page_an_unknown_schedule(scene):
+    scene.start()
+    scene.first.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
+    scene.define('t', RULE)
+    scene.first.write('m v=2')
+    yield {'of': 't', 'schedule': 'db'}
+    scene.first.write('m v=0')
+
+
+@case('NotMonitored', is_quick=True)
+def define_no_handler(scene):
+    scene.first.start()
+    scene.define('t', RULE)
+    yield {}
+    scene.add_handler('kapacitor', 'ops', scene.sink)
+
+
 # Routing
 
 
 # The server and its files
 
 
+@case('ServerCrashed')
+def abort_the_server(scene):
+    scene.start()
+    scene.first.kill(signal.SIGABRT)
+    scene.first.process.wait()
+    scene.first.start()
+    yield {'host': 'serverA'}
+    shift_clock(scene, scene.first, 3700)  # It is reported for an hour.
+    restart(scene.first)
+
+
+@case('Quarantined')
+def crash_twice_in_a_task(scene):
+    first, armed = scene.first, scene.first.folder / 'armed'
+    armed.touch()
+    scene.preload(first, scene.build / 'tests/e2e/libfaults.so', f'KAP_FAULTS_ARMED={armed}')
+    scene.start()
+    scene.define('t', """stream|from()|where(lambda: cbrt("v") > 1.0)""")
+    scene.feed('m v=666')
+    for _ in range(2):
+        first.process.wait(60)
+        first.start(wait=False)
+    yield {'work': 'task/t'}
+    assert not scene.list_problems('TaskFails')
+    armed.unlink()
+    first.client('kapacitor-ctl', 'crash', 'retry', 'task/t')
+
+
+@case('DiskFails')
+@requires('namespaces')
+def fill_the_disk(scene):
+    folder = scene.first.folder / 'data'
+    folder.mkdir()
+    subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=16m', 'tmpfs', folder], check=True)
+    scene.callback(subprocess.run, ['umount', '-l', folder])
+    scene.start()
+    with open(folder / 'ballast', 'ab', buffering=0) as ballast:
+        def fill():  # The server gives back room now and then.
+            ballast.write(bytes(shutil.disk_usage(folder).free))
+            return scene.list_levels('DiskFails', {})
+        wait_for('the disk stays full', fill, 120)
+    yield {'host': 'serverA'}
+    (folder / 'ballast').unlink()
+
+
+@case('SyncFailed')
+def fail_the_syncs(scene):
+    impairment = scene.allow_impairment(scene.first, 'failing-sync')
+    scene.start()
+    scene.define('t', RULE)
+    impairment.touch()
+    scene.first.write('m v=2')
+    yield {'host': 'serverA'}
+    impairment.unlink()
+
+
+@case('FileDamaged')
+def overwrite_a_database(scene):
+    """The alert outlasts a restart."""
+    scene.start()
+    scene.first.stop()
+    (scene.first.folder / 'data/replay.db').write_bytes(b'x' * 8192)
+    scene.first.start()
+    yield {'host': 'serverA', 'file': 'replay.db'}
+    restart(scene.first)
+    time.sleep(130)
+    assert scene.list_levels('FileDamaged', {}) == ['WARNING']
+    shutil.rmtree(scene.first.folder / 'data/damaged')
+
+
+@case('InputLogIncomplete')
+def replace_the_folder_of_the_input_log(scene):
+    folder = scene.first.folder / 'data/input'
+    scene.start()
+    shutil.rmtree(folder)
+    folder.touch()
+    scene.define('t', RULE)
+    scene.feed('m v=0')
+    yield {'host': 'serverA'}
+    folder.unlink()
+    folder.mkdir()
+
+
+@case('LogLinesDropped')
+def read_no_log(scene):
+    pipe = scene.first.folder / 'pipe'
+    os.mkfifo(pipe)
+    reader = os.open(pipe, os.O_RDWR)
+    scene.callback(os.close, reader)
+    edit_config(scene.first, str(scene.first.log), str(pipe))
+    edit_config(scene.first, 'log-enabled = false', 'log-enabled = true')
+    scene.start()
+    for _ in range(500):
+        scene.first.get('/tasks')
+    yield {'host': 'serverA'}
+    scene.callback(scene.enter_context(subprocess.Popen(['cat'], stdin=reader, stdout=subprocess.DEVNULL)).kill)
+
+
+@case('ShadowMode')
+def start_as_a_shadow(scene):
+    scene.first.command = lambda command=scene.first.command(): [*command, '-shadow']
+    scene.start()
+    yield {}
+    del scene.first.command
+    restart(scene.first)
+
+
 # Access
+
+
+def renew_a_certificate(scene, days):
+    ca, key = self_signed(scene.first.folder)
+    own = scene.first.folder / 'own.pem'
+
+    def sign(days):
+        subprocess.run(['openssl', 'x509', '-in', ca, '-signkey', key, '-days', str(days), '-out', own], check=True, capture_output=True)
+    sign(90)
+    shutil.copy(own, ca)
+    sign(days)
+    edit_config(scene.first, '[rpc]', f'[rpc]\ntls-ca = "{ca}"\ntls-cert = "{own}"\ntls-key = "{key}"')
+    scene.start()
+    yield {'host': 'serverA', 'key': 'rpc.tls-cert'}
+    sign(90)
+    scene.first.kill(signal.SIGHUP)
+
+
+case('CertificateExpires')(lambda scene: renew_a_certificate(scene, 2))
+case('CertificateExpired')(lambda scene: renew_a_certificate(scene, -1))
+
+
+@case('APIIsOpen', is_quick=True)
+@requires('namespaces')
+def listen_on_all_addresses(scene):
+    edit_config(scene.first, f'"127.0.0.1:{scene.first.http}"', f'":{scene.first.http}"')
+    scene.start()
+    yield {}
+    scene.first.write_config()
+    restart(scene.first)
+    assert scene.first.log.read_text().count('auth-enabled') == 1

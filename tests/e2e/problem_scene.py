@@ -1,9 +1,10 @@
 """What a case of problem_cases.py runs in: members whose topic `kapacitor` posts to a sink."""
 import contextlib
+import os
 from collections.abc import Callable
 from typing import NamedTuple
 
-from cluster import Cluster, Sink, wait_for
+from cluster import Cluster, Feeder, Sink, wait_for
 
 
 class Case(NamedTuple):
@@ -24,6 +25,15 @@ def case(name, members=1, is_quick=False):
         CASES[name] = Case(play, members, is_quick)
         return play
     return register
+
+
+def edit_config(member, old, new):
+    member.config.write_text(member.config.read_text().replace(old, new))
+
+
+def restart(member):
+    member.stop()
+    member.start()
 
 
 class Scene(contextlib.ExitStack):
@@ -53,6 +63,21 @@ class Scene(contextlib.ExitStack):
     def define(self, task, script):
         """On the database to which Member.write() writes."""
         self.first.post('/tasks', {'id': task, 'script': script, 'status': 'enabled', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}]})
+
+    def feed(self, lines):
+        feeder = Feeder([self.first], lambda: lines, 0.5)
+        self.callback(feeder.stop)
+        return feeder
+
+    def preload(self, member, library, *variables):
+        """From the member's next start."""
+        options = f'ASAN_OPTIONS={os.environ.get("ASAN_OPTIONS", "")}:verify_asan_link_order=0:symbolize=0'
+        member.command = lambda command=member.command(): ['env', f'LD_PRELOAD={library}', options, *variables, *command]
+
+    def allow_impairment(self, member, name):
+        """Returns the file that turns on this impairment of impairments.c."""
+        self.preload(member, self.build / 'tests/e2e/libimpairments.so', f'KAP_IMPAIRMENTS={member.folder}')
+        return member.folder / name
 
     def list_problems(self, name):
         return [problem for problem in self.first.get('/cluster/status')['problem-list'] if problem['name'] == name]

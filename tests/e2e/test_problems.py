@@ -76,6 +76,25 @@ class Kinds(unittest.TestCase):
             self.assertEqual(scene.list_levels(name, tags), [] if kind.alert == 'NEVER' else [level, 'OK'])
 
 
+class DeadLeader(unittest.TestCase):
+    def test_its_dead_letters_are_named_as_missing_and_its_handlers_keep_their_state(self):
+        with Scene(BUILD, 2) as scene:
+            scene.start()
+            scene.add_handler('t', 'hook', scene.open_sink(403))
+            scene.define('t', problem_cases.RULE)
+            scene.feed('m v=2')
+            sender = wait_for('the refusal', lambda: scene.first.get('/alerts/deliveries?result=given-up')['deliveries'])[0]['member']
+            survivor, leader = sorted(scene.members, key=lambda member: member.member_id == sender)
+            self.assertNotIn('warning', survivor.client('kapacitor', 'dead-letters', 'list')[1])
+            wait_for('its copy', lambda: any(sender.encode() in file.read_bytes() and b'hook' in file.read_bytes()
+                                             for file in (survivor.folder / 'data/history').rglob('*') if file.is_file()))
+            leader.kill()
+            for command in (['list'], ['replay', 'all']):
+                self.assertIn(f'warning: the dead-letters of member {sender}', survivor.client('kapacitor', 'dead-letters', *command)[1])
+            wait_for('the handler still fails', lambda: [(h['state'], h['day']['given-up']) for h in survivor.get('/alerts/handlers')['handlers']
+                                                         if h['handler'] == 'hook'] == [('failing', 1)])
+
+
 def add_test(name, case):
     def test(self):
         self.play(name)

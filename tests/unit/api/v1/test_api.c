@@ -229,6 +229,12 @@ TEST(a_task_at_which_all_points_fail_is_an_alert)
     CALLS(port, "DELETE", BASE "/tasks/e", NULL, NULL, 204, "");
 }
 
+TEST(the_probes_of_prometheus_are_answered)
+{
+    check_json("GET", "/-/healthy", NULL, 200, "status", "\"pass\"");
+    check_json("GET", "/-/ready", NULL, 200, "status", "\"ready\"");
+}
+
 static int64_t points_taken(void)
 {
     struct kap_engine_stats stats;

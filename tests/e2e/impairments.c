@@ -1,0 +1,48 @@
+/* Impairs a server, for problem_cases.py. It is loaded by LD_PRELOAD. Each impairment lasts while a file with its name
+ * exists in the folder KAP_IMPAIRMENTS. */
+#include <errno.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+static bool is_impaired(const char *name)
+{
+    char path[4096];
+    const char *folder = getenv("KAP_IMPAIRMENTS");
+    snprintf(path, sizeof path, "%s/%s", folder ? folder : ".", name);
+    return access(path, F_OK) == 0;
+}
+
+static bool is_thread(const char *prefix)
+{
+    char name[16] = "";
+    return prctl(PR_GET_NAME, name) == 0 && strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+int fdatasync(int fildes)
+{
+    if (!is_impaired("failing-sync"))
+        return (int)syscall(SYS_fdatasync, fildes);
+    errno = EIO;
+    return -1;
+}
+
+int clock_gettime(clockid_t clock_id, struct timespec *tp)
+{
+    static _Thread_local time_t ahead_s, jumped_at;
+    while (is_thread("hand-over") && is_impaired("no-transfers"))
+        usleep(100000);
+    const int result = (int)syscall(SYS_clock_gettime, clock_id, tp);
+    if (clock_id != CLOCK_BOOTTIME || !is_thread("worker"))
+        return result;
+    if (tp->tv_sec != jumped_at && is_impaired("fast-workers")) /* Each second is a day for them. */
+        ahead_s += (time_t)24 * 3600;
+    jumped_at = tp->tv_sec;
+    tp->tv_sec += ahead_s;
+    return result;
+}
