@@ -16,6 +16,7 @@ from faults import RANKS, Stage
 from members import API, FULL, Broken, Cluster, Member, call, wait_until
 from network import HUB, sh
 from outputs import Output
+from problems import watch_problems
 from real_influxdb import start_influxdb
 from verdict import Verdict
 
@@ -180,11 +181,13 @@ class Both(Stage):
         self.began = time.monotonic() + self.epoch - time.time()
         for work in (self.flow, self.act):
             threading.Thread(target=work, daemon=True).start()
+        end_watch = watch_problems(self.everyone, bool(self.case.steps), self.verdict)
         for second, *step in self.case.schedule():
             self.wait_until(second)
             self.step(*step)
         self.wait_until((workload.TICKS - 1) * self.case.interval + 0.9)
         self.check_alive()
+        end_watch()
         facts = self.facts()
         (self.folder / 'facts.json').write_text(json.dumps(facts))
         judge(facts, self.verdict)
