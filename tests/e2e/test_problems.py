@@ -3,6 +3,7 @@
 
 usage: test_problems.py BUILD
 """
+import json
 import pathlib
 import re
 import sys
@@ -12,6 +13,7 @@ from typing import NamedTuple
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import problem_cases  # noqa: E402
 from cluster import ROOT, SOAK, wait_for  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 from problem_scene import CASES, Scene  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -74,6 +76,35 @@ class Kinds(unittest.TestCase):
                 wait_for('the recovery', lambda: 'OK' in scene.list_levels(name, tags), kind.seconds)
             wait_for('it has left status', lambda: not scene.list_problems(name), kind.seconds, every=1)
             self.assertEqual(scene.list_levels(name, tags), [] if kind.alert == 'NEVER' else [level, 'OK'])
+
+
+class OneCause(unittest.TestCase):
+    def test_handlers_that_fail_in_the_same_way_are_one_problem(self):
+        with Scene(BUILD, 1) as scene:
+            scene.start()
+            hook = scene.open_sink(403)
+            for i in range(8):
+                scene.define(f't{i}', problem_cases.RULE.replace(".topic('t')", f".id('a{i}').post('{hook.url}')"))
+            scene.first.write('m v=2')
+            wait_for('all are refused', lambda: len(scene.first.get('/alerts/dead-letters')['dead-letters']) == 8)
+            wait_for('one stands for the others', lambda: 'more handlers fail in the same way' in str(scene.list_problems('HandlerFails')))
+            self.assertLessEqual(len(scene.list_problems('HandlerFails')), 3)  # A check may have seen only the first ones.
+
+    def test_rules_are_unhealthy_while_their_store_fails_and_an_empty_answer_ends_that(self):
+        def read_rules():
+            return json.loads(scene.first.request('GET', '/api/v1/rules')[1])['data']['groups'][0]['rules']
+        with Scene(BUILD, 1) as scene:
+            answer = 503, b'{"error": "overloaded"}'
+            store = Endpoint(lambda request: answer if request.path.startswith('/query') else 204)
+            scene.callback(store.close)
+            scene.first.set_influxdb(f'[[influxdb]]\nenabled = true\nname = "main"\nurls = ["{store.url}"]\ndisable-subscriptions = true\n')
+            scene.start()
+            for i in range(30):
+                scene.define(f't{i}', "batch|query('SELECT v FROM machine.autogen.m').period(1s).every(2s)")
+            wait_for('all have the error', lambda: [(r['health'], 'overloaded' in r.get('lastError', '')) for r in read_rules()] == [('err', True)] * 30)
+            answer = 200, b'{"results": [{"statement_id": 0}]}'
+            wait_for('all are healthy', lambda: {rule['health'] for rule in read_rules()} == {'ok'})
+            self.assertEqual(scene.list_problems('TaskFails'), [])
 
 
 class DeadLeader(unittest.TestCase):

@@ -4,6 +4,7 @@
 
 #include "alerts/state/topics.h"
 #include "api/v1/api.h"
+#include "base/quarantine.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/membership/cluster_api.h"
 #include "server/monitor/monitor.h"
@@ -227,6 +228,33 @@ TEST(a_task_at_which_all_points_fail_is_an_alert)
     check_json("GET", BASE "/alerts/topics/kapacitor", NULL, 200, "collected", "2");
     kap_monitor_free(a);
     CALLS(port, "DELETE", BASE "/tasks/e", NULL, NULL, 204, "");
+}
+
+static void check_own_alert(struct kap_monitor *m, const char *id, enum kap_level level)
+{
+    struct kap_event_state state;
+    kap_monitor_update_alerts(m);
+    assert_true(kap_alerts_await_commands(api.alerts));
+    assert_true(kap_alerts_await_logged(api.alerts));
+    assert_true(kap_topics_state(api.topics, KAP_STR("kapacitor"), kap_str(id), &state, NULL));
+    assert_int_equal(state.level, level);
+}
+
+TEST(problems_beyond_twenty_of_a_kind_share_one_alert)
+{
+    static const char common[] = "MoreProblems{problem=\"Quarantined\",severity=\"critical\"}";
+    struct kap_monitor *m = kap_monitor_new(&api);
+    struct kap_crash_notice *notices = KAP_ARRAY(struct kap_crash_notice, 21);
+    for (int i = 0; i < 21; i++) {
+        snprintf(notices[i].work, sizeof notices[i].work, "task/q%d", i);
+        snprintf(notices[i].text, sizeof notices[i].text, "not UTF-8: \xff");
+    }
+    kap_crash_notices_set(notices, 21);
+    check_own_alert(m, "Quarantined{severity=\"critical\",work=\"task/q19\"}", KAP_LEVEL_CRITICAL);
+    check_own_alert(m, common, KAP_LEVEL_CRITICAL);
+    kap_crash_notices_set(NULL, 0);
+    check_own_alert(m, common, KAP_LEVEL_OK);
+    kap_monitor_free(m);
 }
 
 TEST(the_probes_of_prometheus_are_answered)
