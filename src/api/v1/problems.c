@@ -106,12 +106,12 @@ static void add_certificate(void *list, const struct kap_certificate_expiry *c)
         list, json_pack("{s:s, s:s, s:o}", "key", c->key, "file", c->file, "expires", format_time(c->expires_s)));
 }
 
-static json_t *describe_member(const struct kap_api *api, bool settles)
+/* Waits until `end_ns` for what may pass; 0: not at all. */
+static json_t *describe_member(const struct kap_api *api, int64_t end_ns)
 {
-    const int64_t end_ns = kap_clock_mono(api->clock) + SETTLE_NS;
-    while (kap_problems_run_checks(api, false).may_pass && settles && kap_clock_mono(api->clock) < end_ns)
+    while (kap_problems_run_checks(api, false).may_pass && kap_clock_mono(api->clock) < end_ns)
         kap_sleep(LOOK_AGAIN_NS);
-    json_t *list = list_own_problems(settles);
+    json_t *list = list_own_problems(end_ns != 0);
     struct stuck stuck = { kap_clock_wall(api->clock), json_array() };
     kap_alerts_each_stuck_handler(api->alerts, add_stuck, &stuck);
     return json_pack("{s:o, s:o}", "problem-list", list, "handlers", stuck.list);
@@ -177,19 +177,24 @@ static void merge_member(const struct merged *all, const char *id, const json_t 
     merge_unnamed(all, json_object_get(answer, "warnings"), KAP_SEVERITY_WARNING, member);
 }
 
+static bool is_about_member(const json_t *problem)
+{
+    const struct kap_problem_type *type = find_type(problem);
+    return type && strcmp(type->tag, "member") == 0;
+}
+
 /* The sentence says where the problem was found, unless that is only here, or it is about a member. */
 static void name_members(json_t *problem, bool is_own)
 {
     const json_t *members = json_object_get(problem, "members");
-    const struct kap_problem_type *type = find_type(problem);
     const char *text = kap_json_get_cstr(problem, "text");
     KAP_AUTO_BUF struct kap_buf others = { 0 };
     for (size_t i = is_own; i < json_array_size(members); i++)
         kap_buf_addf(&others, "%s%s", others.n ? ", " : "", json_string_value(json_array_get(members, i)));
     if (!is_own)
         json_object_set_new(problem, "text", json_sprintf("at %s: %s", others.p, text));
-    else if (others.n && type && strcmp(type->tag, "member") != 0 &&
-             type != &kap_problem_types[KAP_PROBLEM_NOT_MONITORED])
+    else if (others.n && !is_about_member(problem) &&
+             find_type(problem) != &kap_problem_types[KAP_PROBLEM_NOT_MONITORED])
         json_object_set_new(problem, "text", json_sprintf("%s (the same at %s)", text, others.p));
 }
 
@@ -222,11 +227,26 @@ static json_t *merge_members(const struct kap_api *api, struct kap_request *rq, 
     return json_pack("{s:o, s:o, s:o}", "problem-list", list, "handlers", all.handlers, "certificates", certificates);
 }
 
+/* Members learn at slightly different times that another one is back, so what only the others see may pass too. */
+static json_t *describe_cluster(const struct kap_api *api, struct kap_request *rq)
+{
+    const int64_t end_ns = kap_clock_mono(api->clock) + SETTLE_NS;
+    for (;; kap_sleep(LOOK_AGAIN_NS)) {
+        json_t *own = describe_member(api, end_ns), *all = merge_members(api, rq, own);
+        const json_t *list = json_object_get(all, "problem-list");
+        bool may_pass = false;
+        for (size_t i = json_array_size(json_object_get(own, "problem-list")); i < json_array_size(list); i++)
+            may_pass |= is_about_member(json_array_get(list, i));
+        json_decref(own);
+        if (!may_pass || kap_clock_mono(api->clock) >= end_ns)
+            return all;
+        json_decref(all);
+    }
+}
+
 json_t *kap_problems_gather(const struct kap_api *api, struct kap_request *rq)
 {
-    json_t *own = describe_member(api, !kap_request_is_inner(rq));
-    json_t *answer = kap_request_is_inner(rq) ? json_incref(own) : merge_members(api, rq, own);
-    json_decref(own);
+    json_t *answer = kap_request_is_inner(rq) ? describe_member(api, 0) : describe_cluster(api, rq);
     set_sentences(answer, json_object_get(answer, "problem-list"));
     return answer;
 }
