@@ -52,7 +52,7 @@ def watch_problems(members: list[Member], has_faults: bool, verdict: Verdict) ->
                 unreported = find_unreported(viewer, due)
                 for subject in (s for member in present if unreported for s in unreported & find_impaired(member)):
                     found['impaired and not reported', subject] = f'by {viewer.name}, after {now - since[subject]:.0f} s'
-            if not has_faults:
+            if present and not has_faults:
                 check_silence(present[0])
 
     def end() -> None:

@@ -4,6 +4,7 @@ import resource
 from pathlib import Path
 
 from members import Broken
+from problems import watch_problems
 from verdict import Verdict
 
 from .clock import is_slowed, rerun_slowed
@@ -18,6 +19,7 @@ SCENARIOS = {
               'slow-disk,silent:60,wait:30,slow-disk:0 kill-all,wait:90',
     'overload': 'wait:60 backlog:600 drain,wait:130 explode:100 wait:100',
 }
+HARMLESS = ('wait', 'define')  # steps that are no fault
 LEAST_HOSTS = 60  # With fewer, two problems of one task would overlap on a host.
 
 
@@ -58,10 +60,13 @@ def play(options: argparse.Namespace, case: str, without: set[str], folder: Path
     site = Site(options, sum(name == 'add' for _, steps in parts for name, _ in steps), folder, verdict)
     try:
         site.begin()
+        has_faults = options.behind > 0 or any(name not in HARMLESS for _, steps in parts for name, _ in steps)
+        end_watch = watch_problems([] if site.is_reference else site.members, has_faults, verdict)
         for part, steps in parts:
             for name, numbers in steps:
                 STEPS[name](site, *numbers)
             report_part(site, part)
+        end_watch()
         judge_end(site)
         for member in [] if site.is_reference else site.members:
             member.stop()
