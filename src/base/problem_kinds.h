@@ -31,6 +31,8 @@ KIND(LINES_WITHOUT_TIME, "LinesWithoutTime", "database", CLUSTER, WARNING, 0, NE
 
 /* Recovery and transfer of state */
 KIND(INPUT_LOG_SHORT, "InputLogShort", "", MEMBER, WARNING, 0, NEVER, 0)
+KIND(SERVER_KILLED, "ServerKilled", "", MEMBER, WARNING, 0, NEVER, 300)
+KIND(REPLAY_SKIPPED, "ReplaySkipped", "", MEMBER, ERROR, 0, 0, 300)
 KIND(TASKS_LACK_POINTS, "TasksLackPoints", "", MEMBER, WARNING, 0, 0, 300)
 
 /* Tasks */

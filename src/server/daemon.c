@@ -458,10 +458,13 @@ static void start_tasks(struct kap_daemon *d)
     const struct kap_config_task *task = kap_config_section(d->config, "task");
     struct kap_peer other;
     const bool is_alone = kap_peers_list(d->peers, &other, 1) == 0;
+    kap_daemon_begin(d, KAP_PART_KILLS);
+    d->kills = kap_kills_new(&(struct kap_kills_options){ d->data_dir, d->checkpoints, d->engine, d->tasks, d->input_log, kap_crashes_ended_previous_process(d->crashes) });
     struct kap_recovery *unsaved = is_alone ? kap_input_log_plan_restart(d->input_log, task->snapshot_interval_ns, true)
                                             : NULL;
     kap_tasks_start_from(d->tasks, unsaved);
     kap_recovery_unref(unsaved);
+    kap_kills_note_started(d->kills);
     (void)kap_engine_await_tasks(d->engine, 2 * KAP_S); /* A longer replay goes on while the server takes writes. */
 }
 

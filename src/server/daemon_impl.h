@@ -14,6 +14,7 @@
 #include "cluster/records/records.h"
 #include "history/point_rate.h"
 #include "server/crash/crashes.h"
+#include "server/crash/kills.h"
 #include "server/crash/watchdog.h"
 #include "config/certificates.h"
 #include "server/daemon.h"
@@ -67,6 +68,7 @@ enum kap_part {
     KAP_PART_HISTORY,
     KAP_PART_CRASHES,
     KAP_PART_CRASH_REPORTS,
+    KAP_PART_KILLS,
     KAP_PART_POINT_RATE,
     KAP_PART_DISK,
     KAP_PART_ENGINE,
@@ -115,6 +117,7 @@ struct kap_daemon {
     bool has_lost_identity; /* see struct kap_cluster_options */
     struct kap_watchdog *watchdog;
     struct kap_crashes *crashes;
+    struct kap_kills *kills;
     struct kap_takeover *takeover;
     struct kap_history *history;
     struct kap_changes *changes;

@@ -57,6 +57,7 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_MONITOR: kap_monitor_free(d->monitor); break;
     case KAP_PART_STATS: kap_stats_service_free(d->stats); break;
     case KAP_PART_RECORD_COPIES: kap_records_stop(d->records); break;
+    case KAP_PART_KILLS: kap_kills_free(d->kills); break;
     case KAP_PART_LOCATOR: kap_history_locate(d->history, NULL); break;
     case KAP_PART_HTTP: stop_http(d); break;
     case KAP_PART_ON_CALL: kap_oncall_stop(d->oncall); break;

@@ -133,6 +133,30 @@ def keep_less_input_than_a_window_needs(scene):
     scene.first.request('DELETE', '/kapacitor/v1/tasks/t')
 
 
+@case('ServerKilled')
+def kill_the_server(scene):
+    scene.start()
+    scene.first.kill()
+    scene.first.start()
+    yield
+
+
+@case('ReplaySkipped')
+def kill_starts_that_restore_a_large_state(scene):
+    scene.start()
+    scene.define('t', HOURLY_MEAN)
+    scene.first.write('\n'.join(f'm,id={i} v=1' for i in range(50000)))
+    scene.first.get('/input/schema')
+    note = next(scene.first.config.parent.rglob('running.checkpoint'))
+    for ends in (1, 2):
+        scene.first.kill()
+        scene.first.start()
+        wait_for('the start is noted', lambda n=ends: note.read_bytes().endswith(bytes([n]) + b't'))
+    scene.first.kill()
+    scene.first.start()
+    yield
+
+
 @case('TasksLackPoints')
 def crash_when_the_log_has_deleted_unsaved_points(scene):
     overflow_the_input_log(scene, '1h')

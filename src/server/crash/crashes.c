@@ -27,6 +27,7 @@ enum {
 };
 
 struct kap_crashes {
+    bool has_ended_previous_process;
     const char *data_dir, *self;
     char *path;
     json_t *list;
@@ -314,6 +315,7 @@ static void note_restart(struct kap_crashes *c, json_t *crash)
 {
     const char *work = json_string_value(json_array_get(json_object_get(crash, "work"), 0));
     struct kap_crash_notice notice;
+    c->has_ended_previous_process = true;
     json_object_set_new(crash, "restarted", json_integer(now()));
     describe_crash(crash, 1, &notice);
     kap_log(KAP_LOG_ERROR, "run", "the previous process has crashed", kap_kv_s("err", notice.text));
@@ -349,6 +351,11 @@ struct kap_crashes *kap_crashes_new(const char *data_dir, const char *server_id,
             kap_quarantine_file(data_dir, file_name(work));
     }
     return c;
+}
+
+bool kap_crashes_ended_previous_process(const struct kap_crashes *c)
+{
+    return c->has_ended_previous_process;
 }
 
 void kap_crashes_connect(struct kap_crashes *c, struct kap_loop *loop, struct kap_peers *peers,

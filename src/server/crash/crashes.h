@@ -15,6 +15,7 @@ struct kap_crashes;
 
 /* Before any other file of the data directory is read. */
 struct kap_crashes *kap_crashes_new(const char *data_dir, const char *server_id, struct kap_str hostname);
+bool kap_crashes_ended_previous_process(const struct kap_crashes *c);
 /* Before the cluster starts. changed(ctx) is called on the loop when work enters or leaves the quarantine. */
 void kap_crashes_connect(struct kap_crashes *c, struct kap_loop *loop, struct kap_peers *peers,
                          void (*changed)(void *ctx), void *ctx);

@@ -1,6 +1,7 @@
 sources += files(
     'crashes.c',
     'files.c',
+    'kills.c',
     'list.c',
     'routes.c',
     'signals.c',

@@ -1,0 +1,183 @@
+#include "server/crash/kills.h"
+
+#include "base/data/binary.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/problems.h"
+#include "base/timer.h"
+#include "inputs/log/log.h"
+#include "stream/engine/recovery.h"
+#include "tasks/checkpoint.h"
+#include "tasks/task.h"
+
+#include <sys/resource.h>
+
+#define FILE_NAME KAP_STR("running")
+#define CHECK_NS (20 * KAP_MS) /* while memory may be growing, and that is not noted yet */
+#define SLOW_CHECK_NS (500 * KAP_MS)
+#define SETTLED_NS (5 * KAP_S) /* after all tasks run, in which their first checkpoints need memory too */
+enum { PAUSE_FACTOR = 20 }; /* after a check, which visits all tasks */
+enum { FORMAT = 1, ENDS_WITHOUT_REPLAY = 2, ENDS_WITHOUT_CHECKPOINTS = 3 };
+/* With less, the restoring is not what has ended a process. States count only once they are loaded, so the process is watched too. */
+enum { LARGE_STATES_BYTES = 8 << 20, LARGE_GROWTH_KIB = 256 << 10, LARGE_CHECKPOINT_BYTES = 256 << 10 };
+
+struct kap_kills {
+    struct kap_kills_options opts;
+    struct kap_timer timer;
+    uint64_t ends; /* in a row before this start, during the restoring */
+    long first_peak_kib;
+    _Atomic bool has_started;
+    /* The timer's: */
+    bool is_noted, is_restored;
+    int64_t noted_bytes;
+};
+
+static void write_file(const struct kap_kills *k, uint64_t ends, struct kap_str largest_task)
+{
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    KAP_AUTO_FREE char *temporary = NULL;
+    struct kap_error err;
+    kap_add_u64(&file, ends);
+    kap_buf_add(&file, largest_task);
+    if (kap_checkpoint_write(k->opts.data_dir, FILE_NAME, FORMAT, kap_buf_str(&file), 0, &temporary, &err) != KAP_OK ||
+        kap_checkpoint_rename(k->opts.data_dir, FILE_NAME, temporary, &err) != KAP_OK)
+        kap_log(KAP_LOG_WARN, "run", "cannot note that the server runs", kap_kv_s("err", err.msg));
+}
+
+/* --- the previous process --- */
+
+struct discarding {
+    const char *folder;
+    uint64_t most_bytes;
+    size_t n;
+};
+
+static void measure_checkpoint(void *discarding, const struct kap_task_input *task)
+{
+    struct discarding *d = discarding;
+    const uint64_t bytes = kap_checkpoint_bytes(d->folder, task->id);
+    d->most_bytes = KAP_MAX(d->most_bytes, bytes);
+}
+
+static void discard_if_large(void *discarding, const struct kap_task_input *task)
+{
+    struct discarding *d = discarding;
+    const uint64_t bytes = kap_checkpoint_bytes(d->folder, task->id);
+    if (bytes < LARGE_CHECKPOINT_BYTES || bytes < d->most_bytes / 2)
+        return;
+    kap_log(KAP_LOG_WARN, "run", "task loses its checkpoint: the server was killed repeatedly while restoring states", kap_kv_n("task", task->id), kap_kv_i("bytes", (int64_t)bytes));
+    kap_checkpoint_remove(d->folder, task->id);
+    d->n++;
+}
+
+static void restore_less(const struct kap_kills *k, struct kap_str largest_task)
+{
+    KAP_AUTO_BUF struct kap_buf more = { 0 };
+    struct discarding d = { k->opts.checkpoints };
+    if (k->opts.log)
+        kap_input_log_skip_replay(k->opts.log);
+    if (k->ends >= ENDS_WITHOUT_CHECKPOINTS) {
+        kap_tasks_each_enabled(k->opts.tasks, measure_checkpoint, &d);
+        kap_tasks_each_enabled(k->opts.tasks, discard_if_large, &d);
+    }
+    if (d.n)
+        kap_buf_addf(&more, ", and the largest checkpoints were discarded (%zu)", d.n);
+    if (largest_task.n)
+        kap_buf_addf(&more, ". The largest task was %.*s", KAP_STR_ARG(largest_task));
+    kap_problem_raise(KAP_PROBLEM_REPLAY_SKIPPED, KAP_STR(""),
+                      "the server was killed repeatedly while restoring its tasks, probably for lack of memory. They go on without the points since their checkpoints%.*s", KAP_STR_ARG(kap_buf_str(&more)));
+}
+
+static void read_file(struct kap_kills *k)
+{
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    struct kap_error ignored; /* Damage is reported by the reading. */
+    bool is_other_format;
+    if (kap_checkpoint_read(k->opts.data_dir, FILE_NAME, FORMAT, &file, &is_other_format, &ignored) != KAP_OK || is_other_format || k->opts.has_crashed)
+        return;
+    struct kap_reader in = { .in = kap_buf_str(&file) };
+    k->ends = kap_get_u64(&in, "ends");
+    kap_problem_raise(KAP_PROBLEM_SERVER_KILLED, KAP_STR(""),
+                      "the previous process was killed, or its machine has failed. The kernel's log shows whether it ran out of memory");
+    if (k->ends >= ENDS_WITHOUT_REPLAY)
+        restore_less(k, in.in);
+}
+
+/* --- this process --- */
+
+static long read_peak_kib(void)
+{
+    struct rusage usage;
+    return getrusage(RUSAGE_SELF, &usage) == 0 ? usage.ru_maxrss : 0;
+}
+
+struct search {
+    struct kap_tasks *tasks;
+    bool is_found;
+};
+
+static void find_starting(void *search, const struct kap_task_input *task)
+{
+    struct search *s = search;
+    s->is_found = s->is_found || task->presence == KAP_TASK_SEEKING || kap_tasks_here(s->tasks, task->id).starts;
+}
+
+static bool is_restoring(const struct kap_kills *k)
+{
+    struct search s = { k->opts.tasks, !k->has_started || kap_engine_is_restoring(k->opts.engine) };
+    if (!s.is_found)
+        kap_tasks_each_enabled(s.tasks, find_starting, &s);
+    return s.is_found;
+}
+
+/* The largest task is noted again whenever the states have doubled. */
+static void note_growth(struct kap_kills *k)
+{
+    KAP_AUTO_BUF struct kap_buf largest = { 0 };
+    const int64_t bytes = kap_engine_find_largest_task(k->opts.engine, &largest);
+    const bool is_large = bytes >= LARGE_STATES_BYTES || read_peak_kib() - k->first_peak_kib >= LARGE_GROWTH_KIB;
+    if (k->is_noted ? bytes / 2 <= k->noted_bytes : !is_large)
+        return;
+    write_file(k, k->ends + 1, kap_buf_str(&largest));
+    k->is_noted = true;
+    k->noted_bytes = bytes;
+}
+
+static int64_t watch_restoring(void *kills)
+{
+    struct kap_kills *k = kills;
+    if (k->is_restored) {
+        write_file(k, 0, KAP_STR(""));
+        return KAP_TIMER_IDLE;
+    }
+    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
+    k->is_restored = !is_restoring(k);
+    note_growth(k);
+    if (k->is_restored)
+        return k->is_noted ? SETTLED_NS : k->ends ? 0 : KAP_TIMER_IDLE;
+    const int64_t pause_ns = k->is_noted ? SLOW_CHECK_NS : PAUSE_FACTOR * (kap_clock_mono(&kap_clock_system) - began_ns);
+    return KAP_MAX(pause_ns, CHECK_NS);
+}
+
+struct kap_kills *kap_kills_new(const struct kap_kills_options *options)
+{
+    struct kap_kills *k = KAP_NEW(struct kap_kills);
+    *k = (struct kap_kills){ .opts = *options, .first_peak_kib = read_peak_kib() };
+    read_file(k);
+    k->ends = KAP_MIN(k->ends, (uint64_t)ENDS_WITHOUT_REPLAY); /* Only a further end with large states discards more. */
+    write_file(k, k->ends, KAP_STR(""));
+    kap_timer_start(&k->timer, "restoring", watch_restoring, k, CHECK_NS);
+    return k;
+}
+
+void kap_kills_note_started(struct kap_kills *k)
+{
+    k->has_started = true;
+}
+
+void kap_kills_free(struct kap_kills *k)
+{
+    kap_timer_stop(&k->timer);
+    kap_checkpoint_remove(k->opts.data_dir, FILE_NAME);
+    kap_free(k);
+}
