@@ -1,5 +1,6 @@
 #include "base/steady.h"
 
+#include "base/duration.h"
 #include "base/files.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -78,4 +79,38 @@ int64_t kap_steady_now(const struct kap_steady *s)
 int64_t kap_steady_wall(const struct kap_steady *s, int64_t date_ns)
 {
     return date_ns + kap_clock_wall(s->system) - kap_steady_now(s);
+}
+
+/* --- records that are dated by the wall clock --- */
+
+static int64_t time_of_doubt(const struct kap_retention *r)
+{
+    return KAP_MIN(r->age_ns, 24 * KAP_HOUR);
+}
+
+struct kap_retention kap_retention_begin(const struct kap_clock *system, int64_t age_ns)
+{
+    const int64_t mono_ns = kap_clock_mono(system);
+    return (struct kap_retention){ system, age_ns, kap_clock_wall(system) - mono_ns, mono_ns };
+}
+
+void kap_retention_note_record(struct kap_retention *r, int64_t time_ns)
+{
+    if (time_ns <= 0 || time_ns > kap_clock_wall(r->system) - time_of_doubt(r))
+        return;
+    if (!r->is_from_record || time_ns - r->believed_ns > r->ahead_ns)
+        r->ahead_ns = time_ns - r->believed_ns;
+    r->is_from_record = true;
+}
+
+int64_t kap_retention_find_limit(struct kap_retention *r)
+{
+    if (!r->age_ns)
+        return INT64_MIN;
+    const int64_t mono_ns = kap_clock_mono(r->system), ahead_ns = kap_clock_wall(r->system) - mono_ns;
+    if (ahead_ns < r->ahead_ns + KAP_S || mono_ns - r->believed_ns >= time_of_doubt(r)) {
+        r->ahead_ns = ahead_ns;
+        r->believed_ns = mono_ns;
+    }
+    return mono_ns + r->ahead_ns - r->age_ns;
 }

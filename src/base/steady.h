@@ -30,4 +30,18 @@ int64_t kap_steady_now(const struct kap_steady *s);
 /* That date, as the wall clock counts at present. */
 int64_t kap_steady_wall(const struct kap_steady *s, int64_t date_ns);
 
+/* The age limit of records that are dated by the wall clock. A clock that is ahead, at the start or after a step, is believed only when
+ * it has stayed so for a day, or for the age if that is shorter. Until then the time continues evenly. Threads: one at a time. */
+struct kap_retention {
+    const struct kap_clock *system;
+    int64_t age_ns;
+    int64_t ahead_ns, believed_ns; /* of the monotonic clock; when the wall clock was not further ahead */
+    bool is_from_record;
+};
+
+struct kap_retention kap_retention_begin(const struct kap_clock *system, int64_t age_ns); /* age 0: any */
+/* Next, for the stored records. The time continues from the newest one that the present clock cannot have dated. */
+void kap_retention_note_record(struct kap_retention *r, int64_t time_ns);
+int64_t kap_retention_find_limit(struct kap_retention *r); /* Records before this time may be deleted. */
+
 #endif

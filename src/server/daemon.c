@@ -459,7 +459,9 @@ static void start_tasks(struct kap_daemon *d)
     struct kap_peer other;
     const bool is_alone = kap_peers_list(d->peers, &other, 1) == 0;
     kap_daemon_begin(d, KAP_PART_KILLS);
-    d->kills = kap_kills_new(&(struct kap_kills_options){ d->data_dir, d->checkpoints, d->engine, d->tasks, d->input_log, kap_crashes_ended_previous_process(d->crashes) });
+    d->kills = kap_kills_new(&(struct kap_kills_options){ d->data_dir, d->checkpoints, d->engine, d->tasks,
+                                                          d->input_log,
+                                                          kap_crashes_ended_previous_process(d->crashes) });
     struct kap_recovery *unsaved = is_alone ? kap_input_log_plan_restart(d->input_log, task->snapshot_interval_ns, true)
                                             : NULL;
     kap_tasks_start_from(d->tasks, unsaved);

@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 
-#define JUMP_NS (10 * KAP_MINUTE) /* after which a clock that has jumped forward is believed */
 enum {
     FILES = 16, /* that share the limits of size and age */
     LEAST_FILE = 64 << 10,
@@ -19,7 +18,7 @@ struct kap_journal {
     const struct kap_clock *clock;
     kap_mutex files_lock; /* of the log and the next line; taken before the other */
     struct kap_seglog log;
-    int64_t clock_offset_ns, believed_ns; /* the wall clock less the monotonic one, and when that was last true */
+    struct kap_retention retention;
     kap_mutex lock;                       /* of what waits in the log, and the next line */
     int64_t latest_ns;
 };
@@ -32,23 +31,12 @@ static int64_t age_limit(const struct kap_journal *j)
 
 /* --- writing --- */
 
-/* The wall clock without a recent jump forward. With the files' lock held. */
-static int64_t believed_time(struct kap_journal *j)
-{
-    const int64_t mono_ns = kap_clock_mono(j->clock), offset_ns = kap_clock_wall(j->clock) - mono_ns;
-    if (offset_ns < j->clock_offset_ns + KAP_S || mono_ns - j->believed_ns >= JUMP_NS) {
-        j->clock_offset_ns = offset_ns;
-        j->believed_ns = mono_ns;
-    }
-    return mono_ns + j->clock_offset_ns;
-}
-
 void kap_journal_expire(struct kap_journal *j)
 {
     if (!j->clock || !j->age_ns)
         return;
     kap_lock(&j->files_lock);
-    const int64_t limit_ns = believed_time(j) - j->age_ns;
+    const int64_t limit_ns = kap_retention_find_limit(&j->retention);
     if (j->log.n && j->log.v[j->log.n - 1].newest_ns < limit_ns)
         kap_seglog_end(&j->log);
     kap_seglog_trim(&j->log, UINT64_MAX, limit_ns);
@@ -300,10 +288,6 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
     kap_seglog_init(&j->log, opts->folder, &files);
     j->age_ns = opts->age_ns;
     j->clock = opts->clock;
-    if (j->clock) {
-        j->believed_ns = kap_clock_mono(j->clock);
-        j->clock_offset_ns = kap_clock_wall(j->clock) - j->believed_ns;
-    }
     kap_mutex_init(&j->files_lock, "storage/journal:files");
     kap_mutex_init(&j->lock, "storage/journal");
     if (kap_seglog_make_folder(&j->log, err) != KAP_OK || kap_seglog_list(&j->log, err) != KAP_OK) {
@@ -311,6 +295,8 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
         return KAP_EIO;
     }
     journal_files_load(&j->log, j->clock != NULL);
+    if (j->clock)
+        j->retention = kap_seglog_begin_retention(&j->log, j->clock, j->age_ns);
     for (size_t i = 0; i < j->log.n; i++)
         j->latest_ns = KAP_MAX(j->latest_ns, j->log.v[i].newest_ns);
     *ret = j;

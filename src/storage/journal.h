@@ -31,8 +31,8 @@ int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str r
 /* KAP_EIO: the disk is full or fails. What was added waits in memory, up to 16 MiB, and is written by the first flush that
  * finds room; what comes beyond that is dropped. */
 enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err);
-/* Deletes the files whose records are all too old. A file spans at most a sixteenth of the age. A clock that jumps
- * forward deletes nothing until it has stayed there for ten minutes. */
+/* Deletes the files whose records are all too old. A file spans at most a sixteenth of the age. A wrong clock
+ * deletes nothing: see struct kap_retention. */
 void kap_journal_expire(struct kap_journal *j);
 
 /* Gets a record, which is borrowed for the call. Returns false to stop. */

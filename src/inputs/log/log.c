@@ -34,7 +34,8 @@ struct kap_input_log {
     pthread_t thread;
     bool has_thread;
 
-    kap_mutex files_lock; /* of the next, without what waits in it */
+    kap_mutex files_lock; /* Protects the next two, except files.log.waiting. Take it before lock. */
+    struct kap_retention retention;
     struct kap_log_files files;
 
     kap_mutex lock; /* of the entries that wait, which have no checksums yet, and of all that follows */
@@ -320,7 +321,7 @@ static void note_deletion(struct kap_input_log *log, int64_t first_ns)
 static void apply_limits(struct kap_input_log *log)
 {
     struct kap_seglog *all = &log->files.log;
-    kap_seglog_trim(all, all->opts.most_bytes, log->age_ns ? kap_clock_wall(log->clock) - log->age_ns : INT64_MIN);
+    kap_seglog_trim(all, all->opts.most_bytes, kap_retention_find_limit(&log->retention));
     kap_lock(&log->lock);
     log->stats.bytes = kap_seglog_bytes(all);
     log->stats.segments = all->n;
@@ -457,6 +458,7 @@ static enum kap_status start(struct kap_input_log *log, const struct kap_input_l
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
     KAP_TRY(kap_log_files_open(opts->folder, opts->most_bytes, opts->age_ns, &log->files, err));
     log->index = log->files.last_index;
+    log->retention = kap_seglog_begin_retention(&log->files.log, log->clock, log->age_ns);
     log->stats.last_ns = log->files.last_ns;
     log->stats.tick_ns = log->files.tick_ns;
     log->stats.was_complete_after_ns = log->files.complete_after_ns;

@@ -16,7 +16,7 @@
 #define CHECK_NS (20 * KAP_MS) /* while memory may be growing, and that is not noted yet */
 #define SLOW_CHECK_NS (500 * KAP_MS)
 #define SETTLED_NS (5 * KAP_S) /* after all tasks run, in which their first checkpoints need memory too */
-enum { PAUSE_FACTOR = 20 }; /* after a check, which visits all tasks */
+enum { PAUSE_FACTOR = 20 };    /* after a check, which visits all tasks */
 enum { FORMAT = 1, ENDS_WITHOUT_REPLAY = 2, ENDS_WITHOUT_CHECKPOINTS = 3 };
 /* With less, the restoring is not what has ended a process. States count only once they are loaded, so the process is watched too. */
 enum { LARGE_STATES_BYTES = 8 << 20, LARGE_GROWTH_KIB = 256 << 10, LARGE_CHECKPOINT_BYTES = 256 << 10 };
@@ -65,7 +65,8 @@ static void discard_if_large(void *discarding, const struct kap_task_input *task
     const uint64_t bytes = kap_checkpoint_bytes(d->folder, task->id);
     if (bytes < LARGE_CHECKPOINT_BYTES || bytes < d->most_bytes / 2)
         return;
-    kap_log(KAP_LOG_WARN, "run", "task loses its checkpoint: the server was killed repeatedly while restoring states", kap_kv_n("task", task->id), kap_kv_i("bytes", (int64_t)bytes));
+    kap_log(KAP_LOG_WARN, "run", "task loses its checkpoint: the server was killed repeatedly while restoring states",
+            kap_kv_n("task", task->id), kap_kv_i("bytes", (int64_t)bytes));
     kap_checkpoint_remove(d->folder, task->id);
     d->n++;
 }
@@ -85,7 +86,9 @@ static void restore_less(const struct kap_kills *k, struct kap_str largest_task)
     if (largest_task.n)
         kap_buf_addf(&more, ". The largest task was %.*s", KAP_STR_ARG(largest_task));
     kap_problem_raise(KAP_PROBLEM_REPLAY_SKIPPED, KAP_STR(""),
-                      "the server was killed repeatedly while restoring its tasks, probably for lack of memory. They go on without the points since their checkpoints%.*s", KAP_STR_ARG(kap_buf_str(&more)));
+                      "the server was killed repeatedly while restoring its tasks, probably for lack of memory. They "
+                      "go on without the points since their checkpoints%.*s",
+                      KAP_STR_ARG(kap_buf_str(&more)));
 }
 
 static void read_file(struct kap_kills *k)
@@ -93,12 +96,14 @@ static void read_file(struct kap_kills *k)
     KAP_AUTO_BUF struct kap_buf file = { 0 };
     struct kap_error ignored; /* Damage is reported by the reading. */
     bool is_other_format;
-    if (kap_checkpoint_read(k->opts.data_dir, FILE_NAME, FORMAT, &file, &is_other_format, &ignored) != KAP_OK || is_other_format || k->opts.has_crashed)
+    if (kap_checkpoint_read(k->opts.data_dir, FILE_NAME, FORMAT, &file, &is_other_format, &ignored) != KAP_OK ||
+        is_other_format || k->opts.has_crashed)
         return;
     struct kap_reader in = { .in = kap_buf_str(&file) };
     k->ends = kap_get_u64(&in, "ends");
     kap_problem_raise(KAP_PROBLEM_SERVER_KILLED, KAP_STR(""),
-                      "the previous process was killed, or its machine has failed. The kernel's log shows whether it ran out of memory");
+                      "the previous process was killed, or its machine has failed. The kernel's log shows whether it "
+                      "ran out of memory");
     if (k->ends >= ENDS_WITHOUT_REPLAY)
         restore_less(k, in.in);
 }
@@ -155,7 +160,8 @@ static int64_t watch_restoring(void *kills)
     note_growth(k);
     if (k->is_restored)
         return k->is_noted ? SETTLED_NS : k->ends ? 0 : KAP_TIMER_IDLE;
-    const int64_t pause_ns = k->is_noted ? SLOW_CHECK_NS : PAUSE_FACTOR * (kap_clock_mono(&kap_clock_system) - began_ns);
+    const int64_t pause_ns = k->is_noted ? SLOW_CHECK_NS
+                                         : PAUSE_FACTOR * (kap_clock_mono(&kap_clock_system) - began_ns);
     return KAP_MAX(pause_ns, CHECK_NS);
 }
 

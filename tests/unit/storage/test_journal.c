@@ -344,9 +344,27 @@ TEST(a_wrong_time_affects_only_its_own_record)
     assert_int_equal(newest_first(j)->n, KAP_COUNT(wanted));
     assert_memory_equal(newest_first(j)->v, wanted, sizeof wanted);
     wall_ns += 2 * year_ns; /* this time it stays */
-    pass(j, 10 * KAP_MINUTE);
+    pass(j, 23 * KAP_HOUR);
+    assert_int_not_equal(count_files(), 0);
+    pass(j, KAP_HOUR);
     assert_int_equal(count_files(), 0);
     kap_journal_close(j);
+}
+
+TEST(starts_with_a_wrong_date_delete_nothing)
+{
+    const int64_t wrong_ns = 400 * 24 * KAP_HOUR, ahead_ns[] = { 0, wrong_ns, wrong_ns, 0 };
+    clear();
+    wall_ns = 50 * wrong_ns;
+    for (size_t i = 0; i < KAP_COUNT(ahead_ns); i++) {
+        wall_ns += ahead_ns[i];
+        struct kap_journal *j = open_with_clock(30 * 24 * KAP_HOUR);
+        kap_journal_add(j, wall_ns, KAP_STR("x"));
+        pass(j, KAP_HOUR);
+        wall_ns -= ahead_ns[i];
+        assert_int_equal(newest_first(j)->n, i + 1);
+        kap_journal_close(j);
+    }
 }
 
 TEST(records_of_any_order_are_read_by_time_and_by_position)

@@ -469,6 +469,19 @@ TEST_WITH(the_oldest_segments_go_by_the_time_of_their_arrival, begin, drop_test_
     close_log(&w);
 }
 
+TEST_WITH(a_start_with_a_wrong_date_deletes_nothing, begin, drop_test_dir)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, 24 * KAP_HOUR);
+    add(&w, "m v=1 1");
+    close_log(&w);
+    now_ns += 400 * 24 * KAP_HOUR;
+    open_log(&w, 1 << 30, 24 * KAP_HOUR);
+    add(&w, "m v=2 2");
+    has("m v=1 1\nm v=2 2\n");
+    close_log(&w);
+}
+
 static void warns(const struct writer *w, const char *part)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
