@@ -19,7 +19,7 @@ struct kap_journal {
     kap_mutex files_lock; /* of the log and the next line; taken before the other */
     struct kap_seglog log;
     struct kap_retention retention;
-    kap_mutex lock;                       /* of what waits in the log, and the next line */
+    kap_mutex lock; /* of what waits in the log, and the next line */
     int64_t latest_ns;
 };
 

@@ -89,7 +89,8 @@ void kap_seglog_drop(struct kap_seglog *log, size_t i)
     kap_seglog_forget(log, i);
 }
 
-struct kap_retention kap_seglog_begin_retention(const struct kap_seglog *log, const struct kap_clock *clock, int64_t age_ns)
+struct kap_retention kap_seglog_begin_retention(const struct kap_seglog *log, const struct kap_clock *clock,
+                                                int64_t age_ns)
 {
     struct kap_retention r = kap_retention_begin(clock, age_ns);
     for (size_t i = 0; i < log->n; i++)

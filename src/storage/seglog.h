@@ -85,7 +85,8 @@ void kap_seglog_end(struct kap_seglog *log);  /* closes the last segment, and se
 /* --- deleting --- */
 
 /* When the segments have their figures. */
-struct kap_retention kap_seglog_begin_retention(const struct kap_seglog *log, const struct kap_clock *clock, int64_t age_ns);
+struct kap_retention kap_seglog_begin_retention(const struct kap_seglog *log, const struct kap_clock *clock,
+                                                int64_t age_ns);
 /* Deletes the oldest segments while all have more than `most_bytes`, or while its records are all before `before_ns`. The
  * one that is written to stays. */
 void kap_seglog_trim(struct kap_seglog *log, uint64_t most_bytes, int64_t before_ns);

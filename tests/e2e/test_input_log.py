@@ -99,6 +99,30 @@ class InputLog(unittest.TestCase):
         self.write(['m v=1 3'])
         self.expect_count(5)
 
+    def test_a_large_state_is_saved_rarely_and_a_crash_repeats_none_of_its_outputs(self):
+        sink = self.sink()
+        self.start('[task]\n  snapshot-interval = "1s"\n  fill = false\n')
+        self.define(f"""stream|from().measurement('large')|window().periodCount(1000).everyCount(1000)|alert().crit(lambda: FALSE)
+                        stream|from().measurement('m')|cumulativeSum('v').as('n')
+                        |alert().crit(lambda: "n" % 2 == 1).message('{{{{ index .Fields "n" }}}}').stateChangesOnly().post('{sink.url}')""")
+        self.write(f'large s="{random.randbytes(10000).hex()}" {i}' for i in range(300))
+        data = self.server.config.parent
+        checkpoint = wait_for('the large checkpoint', lambda: [f for f in data.rglob('t.checkpoint') if f.stat().st_size > 5e6])[0]
+        positions, saves = wait_for('the positions', lambda: list(data.rglob('task-positions.checkpoint')))[0], set()
+        for _ in range(5):  # With equal times, the topic does not show which events were sent.
+            before = positions.read_bytes()
+            self.write(['m v=1i 1'])
+            wait_for('the next round', lambda old=before: positions.read_bytes() != old)
+            saves.add(checkpoint.stat().st_mtime_ns)
+        self.assertLessEqual(len(saves), 2)
+        wait_for('five events', lambda: len(sink.all()) == 5)
+        wait_stored([self.server])
+        self.crash()
+        self.write(['m v=1i 2'])
+        wait_for('the sixth event', lambda: sink.all()[-1].event['message'] == '6')
+        self.assertEqual([d.event['message'] for d in sink.all()], list('123456'))
+        wait_for('the kill is reported', lambda: '[ServerKilled]' in self.server.client('kapacitor-ctl', 'status')[1])
+
     def test_a_backtest_reads_old_points_that_have_just_arrived_in_any_order(self):
         self.start()
         begin = int(time.time()) - 86400
