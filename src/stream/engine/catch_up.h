@@ -17,6 +17,7 @@ struct kap_hold { /* changes under the engine's order lock */
     struct kap_hold *next, **link;
     int64_t position_ns;
     bool is_of_reload, brakes;
+    const struct kap_worker *running_on; /* of a reload, until its task has stopped */
     int64_t began_ns; /* of a reload: the time of the last entry that the replaced task has had; 0: it had none */
     struct kap_measurement *measurements;
     size_t n;

@@ -51,7 +51,7 @@ static void drop_unneeded(struct kap_holds *all)
 {
     int64_t earliest_ns = INT64_MAX;
     for (const struct kap_hold *h = all->list; h && all->n; h = h->next)
-        earliest_ns = KAP_MIN(earliest_ns, h->position_ns);
+        earliest_ns = KAP_MIN(earliest_ns, h->running_on ? atomic_load(&h->running_on->logged_ns) : h->position_ns);
     while (all->n && all->kept[all->first].at.position_ns <= earliest_ns)
         drop_oldest(all);
 }
@@ -59,6 +59,8 @@ static void drop_unneeded(struct kap_holds *all)
 static void apply_limit(struct kap_engine *e)
 {
     struct kap_holds *all = &e->holds;
+    if (all->bytes > e->limits.held_bytes)
+        drop_unneeded(all);
     while (all->n && all->brakes == 0 && all->bytes > e->limits.held_bytes) {
         all->lost_ns = all->kept[all->first].at.position_ns;
         drop_oldest(all);
@@ -159,10 +161,11 @@ static struct kap_hold *add_hold(struct kap_hold model)
     return h;
 }
 
-static struct kap_hold *hold_databases(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n, bool is_of_reload)
+static struct kap_hold *hold_databases(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
+                                       const struct kap_worker *running_on)
 {
-    struct kap_hold model = { e, .position_ns = KAP_HOLD_NOW, .is_of_reload = is_of_reload, .brakes = is_of_reload,
-                              .n = n };
+    struct kap_hold model = { e, .position_ns = KAP_HOLD_NOW, .running_on = running_on, .n = n };
+    model.is_of_reload = model.brakes = running_on != NULL;
     model.measurements = KAP_ARRAY(struct kap_measurement, n + 1);
     for (size_t i = 0; i < n; i++)
         model.measurements[i].db = kap_ingress_db_get(e, dbrps[i].db, dbrps[i].rp, false);
@@ -171,15 +174,16 @@ static struct kap_hold *hold_databases(struct kap_engine *e, const struct kap_db
 
 struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n)
 {
-    return hold_databases(e, dbrps, n, false);
+    return hold_databases(e, dbrps, n, NULL);
 }
 
 struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, const struct kap_dbrp *dbrps, size_t n)
 {
-    kap_engine_await_task(e, id, INT64_MAX);
-    if (!kap_engine_executing(e, id))
+    (void)kap_engine_await_task(e, id, INT64_MAX);
+    const struct kap_worker *w = kap_task_worker(e, id);
+    if (!w)
         return NULL;
-    struct kap_hold *h = hold_databases(e, dbrps, n, true);
+    struct kap_hold *h = hold_databases(e, dbrps, n, w);
     kap_lock(&e->tasks_lock);
     struct kap_task *t = kap_map_get(e->tasks, id);
     if (t)
@@ -220,7 +224,7 @@ void kap_hold_begin(struct kap_hold *h, const struct kap_worker *w)
     kap_lock(&e->order_lock);
     h->position_ns = KAP_MAX(h->position_ns, atomic_load(&w->logged_ns));
     h->began_ns = w->at.clock_ns;
-    drop_unneeded(&e->holds);
+    h->running_on = NULL;
     apply_limit(e);
     kap_unlock(&e->order_lock);
 }
@@ -231,7 +235,7 @@ void kap_hold_release_brake(struct kap_hold *h)
     kap_lock(&e->order_lock);
     e->holds.brakes -= h->brakes;
     h->brakes = false;
-    drop_unneeded(&e->holds);
+    h->running_on = NULL;
     apply_limit(e);
     kap_unlock(&e->order_lock);
     kap_engine_room(e);
