@@ -89,8 +89,7 @@ static int64_t stop_in_order(void *arg)
     stop_input(d);
     kap_daemon_stop_step(d, "tasks and their checkpoints");
     kap_batches_halt(d->batches);
-    kap_tasks_stop(d->tasks);
-    if (d->input_log)
+    if (kap_tasks_stop(d->tasks) && d->input_log)
         kap_input_log_note_stop(d->input_log);
     kap_standby_service_stop(d->services.standby);
     kap_handover_keep(d->handover);

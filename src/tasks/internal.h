@@ -113,9 +113,10 @@ struct kap_tasks {
     bool has_unsynced_names;        /* The saver has renamed checkpoints since it has synced their folder. */
     int64_t save_at_ns;             /* when the saver writes all checkpoints; monotonic */
     _Atomic bool saves_again;
-    struct kap_log_mark round_at; /* of the saver's previous round over all tasks */
-    int64_t credit_bytes;         /* see postponing.c */
-    uint64_t positions_hash;      /* of the positions that the saver has stored last */
+    _Atomic bool has_failed_to_keep; /* set by kap_tasks_keep() */
+    struct kap_log_mark round_at;    /* of the saver's previous round over all tasks */
+    int64_t credit_bytes;            /* see postponing.c */
+    uint64_t positions_hash;         /* of the positions that the saver has stored last */
 };
 
 /* What a request asks for; strings are borrowed from `json`. */

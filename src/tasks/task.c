@@ -97,11 +97,12 @@ void kap_tasks_start(struct kap_tasks *t)
     kap_tasks_start_from(t, NULL);
 }
 
-void kap_tasks_stop(struct kap_tasks *t)
+bool kap_tasks_stop(struct kap_tasks *t)
 {
     kap_lock(&t->change);
     bool have_all_run = t->started;
     t->started = false;
+    t->has_failed_to_keep = false;
     if (t->opt.engine)
         kap_engine_drain(t->opt.engine); /* tasks that write into other tasks, too */
     size_t n;
@@ -113,7 +114,8 @@ void kap_tasks_stop(struct kap_tasks *t)
         kap_definition_unref(v[i]);
     }
     kap_free(v);
-    if (have_all_run)
+    if (have_all_run && !t->has_failed_to_keep)
         kap_tasks_remove_positions(t);
     kap_unlock(&t->change);
+    return !t->has_failed_to_keep;
 }

@@ -103,8 +103,8 @@ bool kap_tasks_free(struct kap_tasks *t);
 void kap_tasks_start(struct kap_tasks *t);
 /* The same after a crash: tasks that seek no other member get these points first. They are referenced; NULL: none. */
 void kap_tasks_start_from(struct kap_tasks *t, struct kap_recovery *recovery);
-/* Stops all running tasks, which leave checkpoints; definitions keep their status. */
-void kap_tasks_stop(struct kap_tasks *t);
+/* Stops all running tasks, which leave checkpoints; definitions keep their status. False: a checkpoint could not be written. */
+bool kap_tasks_stop(struct kap_tasks *t);
 /* After that, while the control loop runs: waits for the change and the checkpoint that are in progress, which may need the
  * loop. Later changes of other members are read at the next start. */
 void kap_tasks_end(struct kap_tasks *t);

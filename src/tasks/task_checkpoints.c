@@ -101,6 +101,7 @@ bool kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, stru
         kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err) == KAP_OK)
         return true;
     log_failure("task's state is not kept", id, &err);
+    t->has_failed_to_keep = true;
     return false;
 }
 

@@ -9,7 +9,7 @@
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
-enum { TRANSFERS_MAX = 64, READ_KEYS_MAX = 1 << 17 };
+enum { TRANSFERS_MAX = 64 };
 
 void handover_transfer_free(struct transfer *t)
 {
@@ -218,7 +218,7 @@ static size_t add_read_keys(struct giving *g)
 {
     KAP_AUTO_BUF struct kap_buf keys = { 0 };
     struct kap_point_set *read = kap_engine_take_read(g->h->opts.engine, kap_str(g->transfer->id));
-    if (read && kap_point_set_len(read) <= READ_KEYS_MAX)
+    if (read)
         kap_point_set_write(read, &keys);
     kap_point_set_unref(read);
     (void)add_pieces(g, kap_buf_str(&keys));

@@ -81,11 +81,6 @@ bool kap_point_set_has(const struct kap_point_set *s, uint64_t key)
     return s->slots && *slot_of(s, key);
 }
 
-size_t kap_point_set_len(const struct kap_point_set *s)
-{
-    return s->n;
-}
-
 void kap_point_set_write(const struct kap_point_set *s, struct kap_buf *out)
 {
     for (size_t i = 0; i < s->slots; i++)

@@ -19,7 +19,6 @@ void kap_point_set_unref(struct kap_point_set *s); /* NULL is fine */
 uint64_t kap_point_key(const struct kap_point *p);
 void kap_point_set_add(struct kap_point_set *s, uint64_t key);
 bool kap_point_set_has(const struct kap_point_set *s, uint64_t key);
-size_t kap_point_set_len(const struct kap_point_set *s);
 /* For another member: 8 bytes for each key. */
 void kap_point_set_write(const struct kap_point_set *s, struct kap_buf *out);
 struct kap_point_set *kap_point_set_read(struct kap_str bytes);
