@@ -1,6 +1,7 @@
 /* The parser that follows the format step by step: the order of its checks decides which of several mistakes
  * in a line is reported, as users and tests of the reference know it. */
 #include "base/data/line_private.h"
+#include "base/data/line_sorted.h"
 
 #include "base/mem.h"
 #include "base/number.h"
@@ -503,6 +504,10 @@ enum kap_status kap_line_careful(struct kap_line_parser *lp, struct kap_str line
     int64_t time_ns = 0;
     KAP_TRY(parse_time(lp, line, i, &time_ns, err));
     KAP_TRY(take_fields(lp, fields, err));
+    if (s->family->is_shuffled)
+        kap_line_sort_fields(lp->fields.v, lp->fields.n);
+    else
+        kap_line_note_order(s->family, lp->fields.v, lp->fields.n);
     kap_line_push_whole(lp, s, time_ns, lp->fields.v, lp->fields.n);
     return KAP_OK;
 }

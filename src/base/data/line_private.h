@@ -57,7 +57,7 @@ struct kap_line_parser {
     const struct kap_series_ids *ids;
     struct kap_series *last, *next;  /* the line's before, and that which followed it last time; NULL: none */
     const struct kap_family *family; /* of the line before; NULL: there was none */
-    struct kap_line_form *form;      /* of that measurement */
+    struct kap_line_form *form;      /* of that measurement; NULL: its fields are shuffled */
     struct kap_line_form *forms[KAP_LINE_FORMS];
     uint64_t nbatches;
     struct {

@@ -9,6 +9,7 @@
  * or line is known long before the previous one has been read, and the processor works on several at a time. */
 #include "base/data/line_number.h"
 #include "base/data/line_private.h"
+#include "base/data/line_sorted.h"
 
 #include "base/mem.h"
 
@@ -59,6 +60,11 @@ static __attribute__((noinline)) bool change_form(struct kap_line_parser *lp, co
     struct kap_line_form **at = &lp->forms[(uintptr_t)family / 32 % KAP_LINE_FORMS];
     if (family->source != lp->source)
         return false;
+    if (family->is_shuffled && !lp->opts->discard) {
+        lp->family = family;
+        lp->form = NULL;
+        return true;
+    }
     if (!*at) {
         *at = KAP_NEW(struct kap_line_form);
         for (size_t i = 0; i < KAP_LINE_FIELDS; i++)
@@ -100,6 +106,13 @@ IN_EACH struct kap_series *series(struct kap_line_parser *lp, const char *p)
 static const struct kap_sym *plain_key(struct kap_line_parser *lp, const char *p)
 {
     const char *start = p, *end = lp->end;
+#ifdef __SSE2__
+    for (int found = 0; !found && end - p >= 16; p += __builtin_ctz((unsigned)found | 1U << 16)) {
+        const __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
+        found = _mm_movemask_epi8(_mm_cmplt_epi8(v, _mm_set1_epi8(',' + 1)) | _mm_cmpeq_epi8(v, _mm_set1_epi8('=')) |
+                                  _mm_cmpeq_epi8(v, _mm_set1_epi8('\\')));
+    }
+#endif
     for (; p < end && *p != '='; p++)
         if (*p == '\\' || *p == ' ' || *p == ',' || *p == '"' || *p == '\n' || *p == '\t' || *p == '\0')
             return NULL;
@@ -171,8 +184,11 @@ static __attribute__((noinline)) const struct kap_line_shape *make_shape(struct 
     shape->family = form->family;
     for (uint32_t i = 0; i < n; i++)
         shape->fields[i] = (struct kap_field){ g[i].key, { .type = g[i].type } };
+    kap_line_note_order(form->family, shape->fields, n);
     form->shapes[n - 1] = shape;
     form->made |= UINT64_C(1) << (n - 1);
+    if (form->family->is_shuffled)
+        lp->form = NULL;
     return shape;
 }
 
@@ -212,22 +228,27 @@ static const char *boolean(struct kap_line_parser *lp, const char *p, struct kap
 }
 
 /* Any value. Returns its end. */
-static const char *other_value(struct kap_line_parser *lp, uint32_t number, const char *p, union kap_cell *ret)
+IN_EACH const char *read_value(struct kap_line_parser *lp, const char *p, struct kap_value *ret)
 {
-    struct kap_value v;
     if (p == lp->end)
         return NULL;
     switch (*p) {
     case '0' ... '9':
     case '-':
-    case '.': p = kap_line_number(p, lp->end, &v); break;
-    case '"': p = string(lp, p, &v); break;
+    case '.': return kap_line_number(p, lp->end, ret);
+    case '"': return string(lp, p, ret);
     case 't':
     case 'T':
     case 'f':
-    case 'F': p = boolean(lp, p, &v); break;
+    case 'F': return boolean(lp, p, ret);
     default: return NULL;
     }
+}
+
+static const char *other_value(struct kap_line_parser *lp, uint32_t number, const char *p, union kap_cell *ret)
+{
+    struct kap_value v;
+    p = read_value(lp, p, &v);
     if (!p || lp->opts->discard)
         return p;
     if (v.type == KAP_STRING)
@@ -373,6 +394,32 @@ IN_EACH const char *timestamp(struct kap_line_parser *lp, const char *p, const c
     return other_time(lp, p, ret_ns);
 }
 
+/* The rest of a line whose fields have no usual order. Returns what line() does. */
+static __attribute__((noinline)) const char *read_shuffled(struct kap_line_parser *lp, struct kap_series *s,
+                                                           const char *p)
+{
+    struct kap_line_batch *b = lp->out;
+    struct kap_field read[KAP_LINE_FIELDS];
+    uint32_t n = 0;
+    for (;; p++) {
+        if (n == KAP_LINE_FIELDS || !(read[n].key = plain_key(lp, p)) ||
+            !(p = read_value(lp, p + read[n].key->n + 1, &read[n].v)))
+            return NULL;
+        n++;
+        if (p == lp->end || *p != ',')
+            break;
+    }
+    int64_t time_ns = lp->default_ns;
+    if (p < lp->end && *p == ' ' && !(p = timestamp(lp, p + 1, lp->end, &time_ns)))
+        return NULL;
+    const struct kap_line_shape *shape = kap_line_store_sorted(b, s->family, read, n, b->cells + b->ncells);
+    if (!shape)
+        return NULL;
+    b->points[b->n++] = (struct kap_line_point){ s, time_ns, shape, (uint32_t)b->ncells, s->id };
+    b->ncells += n;
+    return p;
+}
+
 /* Returns the line's end; NULL: it has another form, or is wrong. */
 IN_EACH const char *line(struct kap_line_parser *lp, const char *p, const char *end, bool wanted,
                          fields_fn *read_fields)
@@ -388,6 +435,8 @@ IN_EACH const char *line(struct kap_line_parser *lp, const char *p, const char *
         __builtin_prefetch(b->points + b->n + WRITE_AHEAD, 1); /* a worker had it last */
         __builtin_prefetch(b->cells + b->ncells + WRITE_AHEAD * 2, 1);
     }
+    if (__builtin_expect(wanted && !lp->form, 0))
+        return read_shuffled(lp, s, p);
     const uint32_t n = read_fields(lp, &p, end, b->cells + b->ncells);
     const struct kap_line_shape *shape = n == 0 ? NULL : wanted ? shape_of(lp, n) : &kap_line_no_fields;
     if (!shape)

@@ -5,6 +5,7 @@ sources += files(
     'line.c',
     'line_careful.c',
     'line_pieces.c',
+    'line_sorted.c',
     'line_usual.c',
     'line_write.c',
     'logged_read.c',

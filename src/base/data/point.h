@@ -1,6 +1,6 @@
 /* Points and batch headers, as they travel between nodes.
  * Ownership: everything in a message is borrowed until the call that delivers it returns. A node that keeps a
- * point copies it (kap_point_copy, or columns of its own). Fields keep the order of the input; output that
+ * point copies it (kap_point_copy, or columns of its own). Fields have no certain order; output that
  * shows fields sorts them by name. Field keys are unique within a point. Threads: the shard's worker. */
 #ifndef KAP_BASE_DATA_POINT_H
 #define KAP_BASE_DATA_POINT_H

@@ -71,6 +71,13 @@ static void free_list(struct kap_series_cache *c, struct kap_series *list)
     }
 }
 
+static void free_family(struct kap_family *f)
+{
+    for (size_t i = 0; i < KAP_COUNT(f->sets); i++)
+        kap_free(f->sets[i]);
+    kap_free(f);
+}
+
 void kap_series_cache_free(struct kap_series_cache *c)
 {
     if (!c)
@@ -86,7 +93,7 @@ void kap_series_cache_free(struct kap_series_cache *c)
     size_t i = 0;
     void *family;
     while (kap_map_next(c->families, &i, NULL, &family))
-        kap_free(family);
+        free_family(family);
     kap_map_free(c->families);
     kap_table_done(&c->series);
     kap_free((void *)c->ids.v);

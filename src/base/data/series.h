@@ -29,6 +29,11 @@ struct kap_family {
     void *user;                   /* the engine's */
     uint64_t keys_hash;           /* of the tag keys of its first series; 0: it has none yet */
     _Atomic bool has_varied_keys; /* a later series has had other tag keys */
+    /* See base/data/line_sorted.h. Points of further sets of fields are sorted one by one. */
+    _Atomic bool is_shuffled;
+    _Atomic uint8_t norders;
+    struct kap_field_set *_Atomic sets[16];
+    _Atomic uint64_t orders[4]; /* hashes of the latest sets of names, and of their order */
 };
 
 /* There may be millions, so they are small: a series stands right behind its tags, in one piece with them, and the values

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/random.h"
 #include "base/data/line.h"
+#include "base/data/line_sorted.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,6 +14,7 @@
 static struct kap_source source;
 static struct kap_series_cache *cache;
 static struct kap_line_parser *parser;
+static bool shows_order; /* of fields, which depends on earlier lines if they have had another one */
 
 static int set_up(void **state)
 {
@@ -38,8 +40,12 @@ static void show(struct kap_buf *out, const struct kap_line_batch *b)
         kap_buf_addf(out, "%s", p.name->s);
         for (uint32_t k = 0; k < p.tags->n; k++)
             kap_buf_addf(out, "|%s=%.*s", p.tags->v[k].key->s, KAP_STR_ARG(p.tags->v[k].val));
+        KAP_AUTO_FREE struct kap_field *fields = KAP_ARRAY(struct kap_field, p.nfields + 1);
+        memcpy(fields, p.fields, p.nfields * sizeof *fields);
+        if (!shows_order)
+            kap_line_sort_fields(fields, p.nfields);
         for (uint32_t k = 0; k < p.nfields; k++) {
-            const struct kap_field *f = &p.fields[k];
+            const struct kap_field *f = &fields[k];
             kap_buf_addf(out, "|%s:%s=", f->key->s, kap_type_name(f->v.type));
             if (f->v.type == KAP_FLOAT)
                 kap_buf_addf(out, "%a", f->v.f);
@@ -93,10 +99,12 @@ static char *parse(struct kap_str body, const char *precision, enum way way)
 static void same(const char *body, const char *precision, const char *want)
 {
     static const enum way ways[] = { USUAL, USUAL /* the series is known then */, CAREFUL, PIECES };
+    shows_order = true;
     for (size_t i = 0; i < KAP_COUNT(ways); i++) {
         KAP_AUTO_FREE char *got = parse(kap_str(body), precision, ways[i]);
         assert_string_equal(got, want);
     }
+    shows_order = false;
 }
 
 TEST_WITH(test_forms, set_up, tear_down)
@@ -589,6 +597,46 @@ TEST_WITH(test_precisions, set_up, tear_down)
          "auto",
          "m|v:int=1|1700000000000000000\nm|v:int=2|1700000000000000000\nm|v:int=3|1700000000000000000\n"
          "m|v:int=4|1700000000000000000\nm|v:int=5|-1700000000000000000\nm|v:int=6|1234567890\n");
+}
+
+/* The `set`-th set has so many fields and two more, of all types. */
+static void add_shuffled_line(struct kap_random *r, size_t set, struct kap_buf *body)
+{
+    static const char *const values[] = { "1.5", "-7i", "\"a, b\"", "true", "23.456789012345678" };
+    size_t order[KAP_LINE_FIELDS + 8] = { 0 };
+    for (size_t i = 0; i < set + 2; i++) {
+        const size_t k = kap_random_below(r, i + 1);
+        order[i] = order[k];
+        order[k] = i;
+    }
+    kap_buf_adds(body, "shuffled,host=a");
+    for (size_t i = 0; i < set + 2; i++)
+        kap_buf_addf(body, "%c%.*s%zu=%s", i ? ',' : ' ', (int)(order[i] % 24), "a_rather_long_field_name", order[i],
+                     values[order[i] % KAP_COUNT(values)]);
+    kap_buf_adds(body, " 1500000000\n");
+}
+
+TEST_WITH(equal_sets_of_fields_share_a_shape, set_up, tear_down)
+{
+    struct kap_random r;
+    kap_random_seed(&r, 5);
+    for (size_t set = 0; set < KAP_LINE_FIELDS + 2; set++) {
+        KAP_AUTO_BUF struct kap_buf body = { 0 }, got = { 0 }, want = { 0 };
+        struct kap_line_batch b = { 0 };
+        struct kap_line_options opts = { .unit_ns = 1 };
+        for (int i = 0; i < 20; i++)
+            add_shuffled_line(&r, set, &body);
+        kap_buf_adds(&body, "shuffled,host=a 0=1,0=2 1\nshuffled,host=a a1=2,0=1i 1");
+        assert_int_equal(kap_line_parse(parser, cache, &source, kap_buf_str(&body), &opts, &b, NULL), KAP_OK);
+        for (size_t i = 10; set < 15 && i < 20; i++)
+            assert_ptr_equal(b.points[i].shape, b.points[10].shape);
+        show(&got, &b);
+        opts.careful = true;
+        assert_int_equal(kap_line_parse(parser, cache, &source, kap_buf_str(&body), &opts, &b, NULL), KAP_OK);
+        show(&want, &b);
+        assert_string_equal(got.p, want.p);
+        kap_line_batch_done(&b);
+    }
 }
 
 int main(void)
