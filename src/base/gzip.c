@@ -2,11 +2,13 @@
 
 #include "base/mem.h"
 
+#include <assert.h>
 #include <isa-l.h>
 #include <zlib.h>
 
 #define WINDOW (15 + 16) /* zlib: the largest window, with gzip's header */
 enum { LEVEL = 1, ROOM = 16384, PART_BYTES = 1 << 30 };
+enum { PLAIN_HEADER_BYTES = 10, AT_BLOCK = 128 /* in zlib's data_type */ };
 
 struct kap_packer {
     struct isal_zstream z;
@@ -60,20 +62,107 @@ void kap_gzip(struct kap_str from, struct kap_buf *to)
     kap_packer_end(p);
 }
 
+struct kap_unpacker {
+    const char *error;
+    z_stream
+        header; /* ISA-L 2.30 misreads a header with optional fields that arrives in parts, so zlib reads such ones. */
+    bool is_in_header;
+    struct inflate_state z;
+};
+
+struct kap_unpacker *kap_unpacker_new(void)
+{
+    struct kap_unpacker *u = kap_alloc(sizeof *u);
+    u->error = NULL;
+    u->is_in_header = false;
+    u->z.block_state = ISAL_BLOCK_FINISH;
+    return u;
+}
+
+void kap_unpacker_free(struct kap_unpacker *u)
+{
+    if (u && u->is_in_header)
+        inflateEnd(&u->header);
+    kap_free(u);
+}
+
+static void begin_member(struct kap_unpacker *u, struct kap_str *from)
+{
+    isal_inflate_init(&u->z);
+    u->z.crc_flag = ISAL_GZIP_NO_HDR_VER;
+    if (from->n >= PLAIN_HEADER_BYTES && memcmp(from->p, "\x1f\x8b\x08\x00", 4) == 0) {
+        *from = kap_strn(from->p + PLAIN_HEADER_BYTES, from->n - PLAIN_HEADER_BYTES);
+        return;
+    }
+    u->header = (z_stream){ 0 };
+    u->is_in_header = inflateInit2(&u->header, WINDOW) == Z_OK;
+    if (!u->is_in_header)
+        u->error = "gzip: out of memory";
+}
+
+static void read_header(struct kap_unpacker *u, struct kap_str *from)
+{
+    const uInt n = (uInt)KAP_MIN(from->n, (size_t)PART_BYTES);
+    u->header.next_in = u->header.next_out = (Bytef *)(uintptr_t)from->p; /* There is no room for output. */
+    u->header.avail_in = n;
+    if (inflate(&u->header, Z_BLOCK) != Z_OK)
+        u->error = "gzip: invalid header";
+    *from = kap_strn((const char *)u->header.next_in, from->n - (n - u->header.avail_in));
+    u->is_in_header = !(u->header.data_type & AT_BLOCK);
+    if (!u->is_in_header)
+        inflateEnd(&u->header);
+}
+
+static size_t read_blocks(struct kap_unpacker *u, struct kap_str *from, char *to, size_t room)
+{
+    const uint32_t n = (uint32_t)KAP_MIN(from->n, (size_t)PART_BYTES);
+    u->z.next_in = (uint8_t *)(uintptr_t)from->p;
+    u->z.avail_in = n;
+    u->z.next_out = (uint8_t *)to;
+    u->z.avail_out = (uint32_t)room;
+    if (isal_inflate(&u->z) != ISAL_DECOMP_OK) {
+        u->error = "gzip: invalid checksum";
+        return 0;
+    }
+    *from = kap_strn(from->p + (n - u->z.avail_in), from->n - (n - u->z.avail_in));
+    return room - u->z.avail_out;
+}
+
+size_t kap_unpacker_read(struct kap_unpacker *u, struct kap_str *from, char *to, size_t room)
+{
+    assert(room <= UINT32_MAX);
+    size_t n = 0;
+    for (bool goes_on = true; goes_on && n < room && !u->error; goes_on = from->n > 0) {
+        if (!u->is_in_header && u->z.block_state != ISAL_BLOCK_FINISH)
+            n += read_blocks(u, from, to + n, room - n);
+        else if (from->n && u->is_in_header)
+            read_header(u, from);
+        else if (from->n)
+            begin_member(u, from);
+    }
+    return n;
+}
+
+const char *kap_unpacker_get_error(const struct kap_unpacker *u)
+{
+    return u->error;
+}
+
+bool kap_unpacker_is_complete(const struct kap_unpacker *u)
+{
+    return !u->error && u->z.block_state == ISAL_BLOCK_FINISH;
+}
+
 bool kap_gunzip(struct kap_str from, size_t most, struct kap_buf *to)
 {
-    z_stream z = { 0 };
-    if (from.n > UINT32_MAX || most > UINT32_MAX || inflateInit2(&z, WINDOW) != Z_OK)
+    char *text = from.n && most < UINT32_MAX ? kap_buf_reserve(to, most + 1) : NULL;
+    if (!text)
         return false;
-    z.next_in = (Bytef *)(uintptr_t)from.p;
-    z.avail_in = (uInt)from.n;
-    z.next_out = (Bytef *)kap_buf_reserve(to, most + 1); /* one more: nothing may follow */
-    z.avail_out = (uInt)most;
-    const bool ok = z.next_out && inflate(&z, Z_FINISH) == Z_STREAM_END;
-    if (ok) {
-        to->n += z.total_out;
-        to->p[to->n] = '\0';
-    }
-    inflateEnd(&z);
+    struct kap_unpacker *u = kap_unpacker_new();
+    const size_t n = kap_unpacker_read(u, &from, text, most + 1);
+    const bool ok = n <= most && kap_unpacker_is_complete(u);
+    kap_unpacker_free(u);
+    to->n += ok ? n : 0;
+    to->p[to->n] = '\0';
     return ok;
 }

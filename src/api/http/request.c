@@ -52,8 +52,7 @@ void kap_request_free(struct kap_request *rq)
     kap_http_watch_end(&rq->watch);
     if (rq->has_stream && rq->stream.done)
         rq->stream.done(rq->stream.ctx);
-    if (rq->packed)
-        inflateEnd(&rq->z);
+    kap_unpacker_free(rq->unpacker);
     if (rq->intake)
         rq->route->intake->done(rq->intake);
     kap_httpd_body_give(rq->server, &rq->body);
@@ -99,7 +98,7 @@ void kap_request_parse(struct kap_request *rq, const char *url, const char *meth
     }
     const char *encoding = kap_request_header(rq, "Content-Encoding");
     if (encoding && (strcasecmp(encoding, "gzip") == 0 || strcasecmp(encoding, "x-gzip") == 0))
-        rq->packed = inflateInit2(&rq->z, 16 + MAX_WBITS) == Z_OK;
+        rq->packed = true;
 }
 
 /* --- what handlers read --- */

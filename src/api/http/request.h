@@ -12,7 +12,6 @@
 
 #include <microhttpd.h>
 #include <netinet/in.h>
-#include <zlib.h>
 
 #define KAP_HTTP_PREVIEW "/kapacitor/v1preview"
 #define KAP_QUERY_MAX 256 /* parameters of one request that are looked at */
@@ -51,8 +50,8 @@ struct kap_request {
     uint64_t passed;   /* bytes that it was given */
     uint64_t received; /* as sent, packed */
     const char *unpack_error;
-    bool no_room; /* for the body */
-    z_stream z;
+    bool no_room;                  /* for the body */
+    struct kap_unpacker *unpacker; /* while a packed body arrives */
     /* progress */
     kap_route_fn later;          /* instead of the route's; resumes the request itself */
     void *data;                  /* the handler's */

@@ -1,6 +1,7 @@
 /* The body of a request: received, unpacked, handed to its route piece by piece, within the memory that there is for bodies. */
 #include "api/http/request.h"
 
+#include "base/gzip.h"
 #include "base/mem.h"
 
 #include <strings.h>
@@ -36,45 +37,33 @@ bool kap_request_hold(struct kap_request *rq, size_t bytes)
     return rq->inner || kap_bodies_hold(kap_httpd_bodies(rq->server), &rq->share, rq->body.cap + bytes);
 }
 
-static void pass_on(struct kap_request *rq, struct kap_str text)
+static void add_text(struct kap_request *rq, struct kap_str text)
 {
-    rq->passed += text.n;
-    rq->too_large = rq->passed > rq->max_body;
-    if (!rq->too_large && text.n)
-        rq->route->intake->piece(rq->intake, text);
+    if (rq->intake) {
+        rq->passed += text.n;
+        rq->too_large = rq->passed > rq->max_body;
+        if (!rq->too_large && text.n)
+            rq->route->intake->piece(rq->intake, text);
+    } else {
+        kap_buf_add(&rq->body, text);
+        rq->too_large = rq->body.failed;
+    }
     hold_body(rq);
 }
 
-/* Unpacks a piece; members of a gzip file may follow each other. */
-static void unpack(struct kap_request *rq, const char *data, size_t n)
+/* The unpacker has 85 KB, so a request that waits for its response keeps none. */
+static void unpack(struct kap_request *rq, struct kap_str packed)
 {
-    rq->z.next_in = (Bytef *)(uintptr_t)data;
-    rq->z.avail_in = (uInt)n;
-    while (rq->unpack_error == NULL && !rq->too_large && !rq->no_room) {
-        char *to = kap_buf_reserve(&rq->body, 32768);
-        if (to == NULL) {
-            rq->too_large = true;
-            break;
-        }
-        rq->z.next_out = (Bytef *)to;
-        rq->z.avail_out = 32768;
-        const int st = inflate(&rq->z, Z_NO_FLUSH);
-        rq->body.n += 32768 - rq->z.avail_out;
-        if (rq->intake) {
-            pass_on(rq, kap_buf_str(&rq->body));
-            rq->body.n = 0;
-        } else {
-            hold_body(rq);
-        }
-        if (st == Z_STREAM_END && rq->z.avail_in > 0)
-            inflateReset(&rq->z);
-        else if (st == Z_STREAM_END || (st == Z_OK && rq->z.avail_in == 0 && rq->z.avail_out > 0) || st == Z_BUF_ERROR)
-            break;
-        else if (st != Z_OK)
-            rq->unpack_error = rq->z.total_out > 0 ? "gzip: invalid checksum" : "gzip: invalid header";
+    char text[32768];
+    if (!rq->unpacker)
+        rq->unpacker = kap_unpacker_new();
+    for (size_t n = sizeof text; n == sizeof text && !rq->too_large && !rq->no_room;) {
+        n = kap_unpacker_read(rq->unpacker, &packed, text, sizeof text);
+        add_text(rq, kap_strn(text, n));
     }
-    if (rq->body.p)
-        rq->body.p[rq->body.n] = '\0';
+    rq->unpack_error = kap_unpacker_get_error(rq->unpacker);
+    if (kap_unpacker_is_complete(rq->unpacker) || rq->no_room)
+        kap_unpacker_free(KAP_STEAL(rq->unpacker));
 }
 
 /* A body that is too large is read to its end all the same, up to here: a client that is still sending would
@@ -94,15 +83,10 @@ bool kap_request_take(struct kap_request *rq, const char *data, size_t n)
         begin_intake(rq);
     if (rq->body.p == NULL && !rq->intake && rq->route->flags & KAP_ROUTE_LARGE)
         kap_bodies_take(kap_httpd_bodies(rq->server), &rq->body);
-    if (rq->packed) {
-        unpack(rq, data, n);
-    } else if (rq->intake) {
-        pass_on(rq, kap_strn(data, n));
-    } else {
-        kap_buf_addn(&rq->body, data, n);
-        rq->too_large = rq->body.failed;
-        hold_body(rq);
-    }
+    if (rq->packed)
+        unpack(rq, kap_strn(data, n));
+    else
+        add_text(rq, kap_strn(data, n));
     return true;
 }
 
@@ -141,11 +125,5 @@ const char *kap_request_body_error(struct kap_request *rq, int *ret_status)
         return "unexpected EOF";
     if (rq->unpack_error)
         return rq->unpack_error;
-    /* a finished member leaves inflate() with nothing more to say */
-    Bytef byte;
-    rq->z.next_in = NULL;
-    rq->z.avail_in = 0;
-    rq->z.next_out = &byte;
-    rq->z.avail_out = 1;
-    return inflate(&rq->z, Z_NO_FLUSH) == Z_STREAM_END ? NULL : "unexpected EOF";
+    return rq->unpacker ? "unexpected EOF" : NULL;
 }

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "base/random.h"
 
+#include <zlib.h>
+
 enum { ROUNDS = 60, MOST = 300000 };
 
 /* Words that come again, or bytes without any order. */
@@ -46,6 +48,65 @@ TEST(a_text_that_is_too_long_is_refused)
     assert_false(kap_gunzip(KAP_STR("no gzip"), 100, &text));
     assert_int_equal(text.n, 0);
     assert_true(kap_gunzip(kap_buf_str(&packed), 20, &text));
+}
+
+static void add_zlib_member(struct kap_random *random, struct kap_str text, struct kap_buf *out)
+{
+    Bytef name[] = "points.txt";
+    gz_header header = { .name = name, .comment = name, .extra = name, .extra_len = 4, .hcrc = 1 };
+    z_stream z = { .next_in = (Bytef *)(uintptr_t)text.p, .avail_in = (uInt)text.n };
+    assert_int_equal(deflateInit2(&z, (int)kap_random_below(random, 7), Z_DEFLATED, 31, 8, Z_DEFAULT_STRATEGY), Z_OK);
+    if (kap_random_below(random, 2))
+        assert_int_equal(deflateSetHeader(&z, &header), Z_OK);
+    z.avail_out = (uInt)deflateBound(&z, text.n) + 64;
+    z.next_out = (Bytef *)kap_buf_reserve(out, z.avail_out);
+    if (kap_random_below(random, 2)) /* Go ends with an empty block. */
+        assert_int_equal(deflate(&z, Z_SYNC_FLUSH), Z_OK);
+    assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
+    out->n += z.total_out;
+    deflateEnd(&z);
+}
+
+static bool unpack_in_parts(struct kap_random *random, struct kap_str packed, struct kap_buf *out)
+{
+    struct kap_unpacker *u = kap_unpacker_new();
+    const size_t most = (size_t)1 << kap_random_below(random, 17), room = (size_t)8 << kap_random_below(random, 13);
+    kap_buf_reset(out);
+    for (size_t at = 0; at < packed.n;) {
+        const size_t wanted = 1 + kap_random_below(random, most);
+        struct kap_str part = kap_strn(packed.p + at, KAP_MIN(wanted, packed.n - at));
+        at += part.n;
+        for (size_t n = room; n == room; out->n += n)
+            n = kap_unpacker_read(u, &part, kap_buf_reserve(out, room), room);
+    }
+    const bool is_complete = kap_unpacker_is_complete(u);
+    kap_unpacker_free(u);
+    return is_complete;
+}
+
+TEST(members_of_zlib_are_read_in_any_parts)
+{
+    KAP_AUTO_BUF struct kap_buf all = { 0 }, got = { 0 };
+    struct kap_random random;
+    kap_random_seed(&random, 12);
+    for (int round = 0; round < 20 * ROUNDS; round++) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 }, packed = { 0 };
+        if (round % ROUNDS == 0) {
+            kap_buf_reset(&all);
+            make_text(&random, &all);
+        }
+        for (int member = 0; member <= round % 3; member++) {
+            const struct kap_str part = kap_strn(all.p, all.n >> kap_random_below(&random, 20));
+            add_zlib_member(&random, part, &packed);
+            kap_buf_add(&text, part);
+        }
+        assert_true(unpack_in_parts(&random, kap_buf_str(&packed), &got));
+        assert_true(kap_str_eq(kap_buf_str(&got), kap_buf_str(&text)));
+        assert_false(unpack_in_parts(&random, kap_strn(packed.p, packed.n - 1 - kap_random_below(&random, 18)), &got));
+        packed.p[kap_random_below(&random, packed.n)] ^= 4;
+        if (unpack_in_parts(&random, kap_buf_str(&packed), &got)) /* That bit has no meaning. */
+            assert_true(kap_str_eq(kap_buf_str(&got), kap_buf_str(&text)));
+    }
 }
 
 int main(void)
