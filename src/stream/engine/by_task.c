@@ -135,6 +135,7 @@ void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t
     if (to->branch->task != q->now)
         change_task(q, to->branch->task);
     fetch_point(w->batch, &w->batch->points[point]);
+    __builtin_prefetch(to->group);
     kap_entry_set(&q->latest[q->nlatest++], to, to->branch->node->gn, point);
     if (q->nlatest == q->most)
         kap_by_task_full(w);

@@ -178,6 +178,7 @@ struct kap_worker {
     pthread_cond_t ready;
     struct kap_msg *head, **tail;
     bool sleeping, quit;
+    unsigned gathers; /* so many more small writes do not wake it: see worker.c */
     _Atomic size_t queued_bytes;
     /* the thread's own */
     struct kap_index *index;

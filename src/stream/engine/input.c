@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 /* Kept for the next request; few when all is quiet. */
-enum { POOLED_INPUTS = 16, POOLED_QUIET = 1 };
+enum { POOLED_INPUTS = 32, POOLED_QUIET = 1 };
 
 #define POOLED_BYTES (8u << 20)
 

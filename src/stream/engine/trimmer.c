@@ -12,7 +12,7 @@
 
 #define EVERY_NS (500 * KAP_MS)
 enum {
-    PAUSE = 100,     /* times what a trim took: it uses a hundredth of a processor at most.. */
+    PAUSE = 1000,    /* times what a trim took: it uses a thousandth of a processor, or runs once a minute.. */
     AFTER_BURST = 8, /* ..except for so many rounds after a burst, in which its memory becomes free */
     CALM = 20,       /* a calm server uses less than a twentieth of a processor */
 };
@@ -66,7 +66,7 @@ static int64_t run_round(void *ctx)
     trim(t, t->calm_rounds ? WORTH_WHEN_CALM_BYTES : WORTH_BYTES);
     const int64_t took_ns = read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns;
     t->used_ns += took_ns;
-    t->next_ns = t->at_ns + KAP_MAX(KAP_S, PAUSE * took_ns);
+    t->next_ns = t->at_ns + KAP_MAX(KAP_S, KAP_MIN(PAUSE * took_ns, KAP_MINUTE));
     return EVERY_NS;
 }
 

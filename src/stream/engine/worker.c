@@ -24,6 +24,11 @@
 enum { FATAL_S = 60 };
 enum { POINTS_AHEAD = 24 };
 
+/* A host's write has a point or two for each task, and to load a task into the processor's caches costs more than these points.
+ * So a worker with many tasks sleeps after a write until several more have arrived. Any other message wakes it. */
+#define GATHER_NS (100 * KAP_MS)
+enum { GATHER_TASKS = 8, GATHER_WRITES = 24, GATHER_BYTES = 256 << 10 };
+
 /* ---- the queue ---- */
 
 void kap_worker_send(struct kap_worker *w, struct kap_msg *m)
@@ -32,8 +37,12 @@ void kap_worker_send(struct kap_worker *w, struct kap_msg *m)
     kap_lock(&w->lock);
     *w->tail = m;
     w->tail = &m->next;
-    const bool wake = w->sleeping;
-    w->sleeping = false;
+    const bool may_wait = w->gathers && m->run == kap_worker_input &&
+                          atomic_load(&w->queued_bytes) <
+                              KAP_MIN((size_t)GATHER_BYTES, w->engine->limits.queue_bytes / 2);
+    const bool wake = w->sleeping && !may_wait;
+    w->gathers = may_wait ? w->gathers - 1 : 0;
+    w->sleeping = w->sleeping && !wake;
     kap_unlock(&w->lock);
     if (wake)
         pthread_cond_signal(&w->ready);
@@ -67,11 +76,12 @@ static void sleep_until(struct kap_worker *w, int64_t next_timer_ns, int64_t wai
 }
 
 /* All messages that wait; NULL when the time for a timer may have come, or the end, or when it is quiet. */
-static struct kap_msg *take(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns, bool *quit)
+static struct kap_msg *take(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns, bool gathers, bool *quit)
 {
     kap_lock(&w->lock);
+    w->gathers = gathers ? GATHER_WRITES : 0;
     if (!w->head && !w->quit)
-        sleep_until(w, next_timer_ns, wait_ns);
+        sleep_until(w, next_timer_ns, gathers ? KAP_MIN(wait_ns, GATHER_NS) : wait_ns);
     struct kap_msg *m = w->head;
     w->head = NULL;
     w->tail = &w->head;
@@ -664,14 +674,19 @@ static void *work(void *arg)
     struct kap_worker *w = self = (struct kap_worker *)arg;
     struct kap_watched watched = { .name = "a worker", .fatal_s = FATAL_S };
     kap_watched_begin(&watched);
-    for (bool quit = false; !quit;) {
+    for (bool quit = false, had_input = false; !quit;) {
         const int64_t aging_in_ns = kap_worker_age_groups(w);
         const int64_t next_ns = fire_timers(w);
-        struct kap_msg *m = take(w, next_ns, aging_in_ns, &quit);
+        /* Points that arrive before a timer is due must not wait for it. */
+        const bool gathers = had_input && atomic_load(&w->ntasks) >= GATHER_TASKS &&
+                             (!next_ns || next_ns - kap_engine_now(w->engine) > 2 * GATHER_NS);
+        struct kap_msg *m = take(w, next_ns, aging_in_ns, gathers, &quit);
+        had_input = false;
         look_for_quiet(w, m != NULL);
         follow_clock(w); /* before a message sets the first timer */
         while (m) {
             struct kap_msg *next = m->next;
+            had_input |= m->run == kap_worker_input;
             bundle_alerts(w, true);
             m->run(w, m);
             bundle_alerts(w, false);

@@ -384,18 +384,20 @@ static bool takes_rows(const struct kap_shard *s, const struct kap_node *entry)
            !entry->watch && kap_lane_exit(entry->out[0].to)->run->rows;
 }
 
-static void work_off_one(const struct way *w, const struct kap_lane_entry *x)
+/* False: the task has failed. */
+static bool work_off_one(struct kap_shard *s, bool taped, const struct kap_line_batch *b,
+                         const struct kap_lane_entry *x)
 {
-    struct kap_shard *lane = w->taped ? w->shard : kap_lane_of(w->shard, x->group);
+    struct kap_shard *lane = taped ? s : kap_lane_of(s, x->group);
     struct kap_line_room room;
     struct kap_point p;
-    kap_line_batch_point(w->batch, x->point, &room, &p);
+    kap_line_batch_point(b, x->point, &room, &p);
     p.group = x->group;
     p.decided = x->decided;
-    if (w->taped)
+    if (taped)
         kap_lane_turn(lane, x->turn);
     kap_shard_point(lane, &lane->nodes[x->node->index], &p);
-    (void)kap_lane_failed(lane);
+    return !kap_lane_failed(lane);
 }
 
 /* Opens them if there are groups for them now. */
@@ -408,7 +410,9 @@ static struct kap_lanes *lanes_of(struct kap_shard *s, const struct kap_lane_ent
     return atomic_load_explicit(&s->lanes->n, memory_order_relaxed) > 1 ? s->lanes : NULL;
 }
 
-void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_lane_entry *v, size_t n)
+/* Its stack frame has 18 pages, and each call touches them all. */
+static __attribute__((noinline)) void work_off_many(struct kap_shard *s, const struct kap_line_batch *b,
+                                                    const struct kap_lane_entry *v, size_t n)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     struct way w;
@@ -423,10 +427,20 @@ void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const s
             work_off_rows(&w, entry, b->points[v->point].shape);
         } else {
             some = 1;
-            work_off_one(&w, v);
+            (void)work_off_one(s, w.taped, b, v);
         }
         v += some;
         n -= some;
         kap_progress_made();
     }
+}
+
+void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_lane_entry *v, size_t n)
+{
+    if (n >= KAP_ROWS_LEAST || kap_lane_taped(s)) {
+        work_off_many(s, b, v, n);
+        return;
+    }
+    for (size_t i = 0; i < n && work_off_one(s, false, b, &v[i]); i++)
+        kap_progress_made();
 }

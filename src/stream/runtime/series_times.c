@@ -15,13 +15,16 @@
 enum { SERIES_MAX = 1 << 18, FIRST_SLOTS = 8 };
 
 struct entry {
-    uint64_t key; /* 0: a free slot */
+    uint64_t key;
     int64_t newest_ns;
 };
 
-struct table { /* open addressing, at most half full */
-    struct entry *v;
+/* Hosts write in turn, so the entries are in the order of arrival, and most look-ups need no slot. */
+struct table {
+    struct entry *v; /* with room for half as many as there are slots */
+    uint32_t *index; /* the slots: 1 + the number of an entry; 0: free */
     uint32_t slots, n;
+    uint32_t next; /* after the entry that was found last */
     int64_t swept_ns;
 };
 
@@ -35,39 +38,57 @@ struct kap_series_times {
 /* --- tables --- */
 
 /* The slot of the key, or the free one where it belongs. */
-static inline struct entry *slot_of(const struct table *t, uint64_t key)
+static inline uint32_t *slot_of(const struct table *t, uint64_t key)
 {
     uint32_t i = (uint32_t)(key >> 32) & (t->slots - 1);
-    while (t->v[i].key != key && t->v[i].key != 0)
+    while (t->index[i] && t->v[t->index[i] - 1].key != key)
         i = (i + 1) & (t->slots - 1);
-    return &t->v[i];
+    return &t->index[i];
 }
 
 static inline struct entry *find(const struct table *t, uint64_t key)
 {
-    struct entry *e = t->n ? slot_of(t, key) : NULL;
-    return e && e->key ? e : NULL;
+    const uint32_t found = t->n ? *slot_of(t, key) : 0;
+    return found ? &t->v[found - 1] : NULL;
+}
+
+static inline struct entry *find_next(struct table *t, uint64_t key)
+{
+    struct entry *e = t->next < t->n && t->v[t->next].key == key ? &t->v[t->next] : find(t, key);
+    if (e)
+        t->next = (uint32_t)(e - t->v) + 1;
+    return e;
+}
+
+static size_t count_bytes(uint32_t slots)
+{
+    return slots / 2 * sizeof(struct entry) + slots * sizeof(uint32_t);
 }
 
 static void clear(struct kap_node *n, struct table *t)
 {
-    kap_node_charge(n, -(int64_t)(t->slots * sizeof *t->v));
+    kap_node_charge(n, -(int64_t)count_bytes(t->slots));
     kap_free(t->v);
     *t = (struct table){ 0 };
+}
+
+static struct entry *append_entry(struct table *t, struct entry e)
+{
+    *slot_of(t, e.key) = t->n + 1;
+    t->v[t->n] = e;
+    return &t->v[t->n++];
 }
 
 /* Keeps the series whose newest point is not before `from_ns`. */
 static void rebuild(struct kap_node *n, struct table *t, uint32_t slots, int64_t from_ns)
 {
-    struct table next = { .v = KAP_ARRAY(struct entry, slots), .slots = slots, .swept_ns = t->swept_ns };
-    for (uint32_t i = 0; i < t->slots; i++) {
-        if (t->v[i].key == 0 || t->v[i].newest_ns < from_ns)
-            continue;
-        *slot_of(&next, t->v[i].key) = t->v[i];
-        next.n++;
-    }
+    struct table next = { .v = kap_calloc(1, count_bytes(slots)), .slots = slots, .swept_ns = t->swept_ns };
+    next.index = (uint32_t *)(void *)(next.v + slots / 2);
+    for (uint32_t i = 0; i < t->n; i++)
+        if (t->v[i].newest_ns >= from_ns)
+            (void)append_entry(&next, t->v[i]);
     clear(n, t);
-    kap_node_charge(n, (int64_t)(slots * sizeof *t->v));
+    kap_node_charge(n, (int64_t)count_bytes(slots));
     *t = next;
 }
 
@@ -75,10 +96,7 @@ static struct entry *add(struct kap_node *n, struct table *t, struct entry e)
 {
     if (t->n >= t->slots / 2)
         rebuild(n, t, KAP_MAX(2 * t->slots, (uint32_t)FIRST_SLOTS), INT64_MIN);
-    struct entry *slot = slot_of(t, e.key);
-    *slot = e;
-    t->n++;
-    return slot;
+    return append_entry(t, e);
 }
 
 static bool has_room(struct kap_node *n, struct table *t)
@@ -119,7 +137,7 @@ bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, con
 {
     struct table *own = &t->lanes[kap_lane_number(n->shard->first, p->group)];
     const uint64_t key = key_of(family_of(p->db, p->rp, p->name), p->tags);
-    struct entry *e = find(own, key);
+    struct entry *e = find_next(own, key);
     if (!e) {
         const struct entry *restored = find(&t->restored, key);
         if (!has_room(n, own))
@@ -143,7 +161,7 @@ uint32_t kap_series_times_note_rows(struct kap_series_times *t, struct kap_node 
     const uint64_t family = family_of(p->db, p->rp, p->name);
     for (uint32_t k = 0; k < r->n; k++) {
         const uint8_t at = r->at[k];
-        struct entry *e = find(&t->lanes[kap_lane_number(first, p->groups[at])], key_of(family, p->tags[at]));
+        struct entry *e = find_next(&t->lanes[kap_lane_number(first, p->groups[at])], key_of(family, p->tags[at]));
         if (!e || is_far_behind(t, e, p->time_ns[at]))
             return k;
         e->newest_ns = KAP_MAX(e->newest_ns, p->time_ns[at]);
@@ -164,8 +182,8 @@ static bool is_in_a_lane(const struct kap_series_times *t, uint64_t key)
 static void drop_moved(struct kap_series_times *t, struct kap_node *n)
 {
     struct table left = { 0 };
-    for (uint32_t i = 0; i < t->restored.slots; i++)
-        if (t->restored.v[i].key && !is_in_a_lane(t, t->restored.v[i].key))
+    for (uint32_t i = 0; i < t->restored.n; i++)
+        if (!is_in_a_lane(t, t->restored.v[i].key))
             (void)add(n, &left, t->restored.v[i]);
     clear(n, &t->restored);
     t->restored = left;
@@ -173,9 +191,7 @@ static void drop_moved(struct kap_series_times *t, struct kap_node *n)
 
 static void save_table(const struct table *t, struct kap_snap *w)
 {
-    for (uint32_t i = 0; i < t->slots; i++) {
-        if (t->v[i].key == 0)
-            continue;
+    for (uint32_t i = 0; i < t->n; i++) {
         kap_snap_u64(w, t->v[i].key);
         kap_snap_i64(w, t->v[i].newest_ns);
     }
