@@ -19,6 +19,7 @@ static const struct kap_reducer reducer = {
     .name = "last",
     .accepts = KAP_ACCEPT_ALL,
     .selector = true,
+    .rank = KAP_RANK_LATEST,
     .reset = kap_select_reset,
     .add = add,
     .to_floats = kap_select_to_floats,

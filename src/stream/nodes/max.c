@@ -9,6 +9,7 @@ static const struct kap_reducer reducer = {
     .name = "max",
     .accepts = KAP_ACCEPT_NUMBERS,
     .selector = true,
+    .rank = KAP_RANK_LARGEST,
     .reset = kap_extreme_reset,
     .add = kap_max_add,
     .to_floats = kap_extreme_to_floats,

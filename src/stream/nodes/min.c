@@ -9,6 +9,7 @@ static const struct kap_reducer reducer = {
     .name = "min",
     .accepts = KAP_ACCEPT_NUMBERS,
     .selector = true,
+    .rank = KAP_RANK_SMALLEST,
     .reset = kap_extreme_reset,
     .add = kap_min_add,
     .to_floats = kap_extreme_to_floats,

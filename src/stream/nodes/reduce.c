@@ -543,6 +543,18 @@ void kap_reduce_needs(const struct kap_graph_node *node, struct kap_columns *c)
     c->tags |= cfg->reducer->reads_tags;
 }
 
+void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_columns *c)
+{
+    const struct kap_graph_node *child = window->nchildren == 1 ? window->children[0] : NULL;
+    if (!child || !child->type->run || child->type->run->needs != kap_reduce_needs)
+        return;
+    const struct kap_reduce_config *cfg = child->config;
+    if (cfg->reducer->selector && c->all) {
+        c->selected = kap_sym(cfg->field);
+        c->rank = cfg->reducer->rank;
+    }
+}
+
 /* On batches each one begins anew. */
 void kap_reduce_reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
 {

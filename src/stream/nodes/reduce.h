@@ -63,7 +63,8 @@ struct kap_reducer {
     bool has_typed_zero; /* that result has the type of the field */
     bool takes_all;      /* of the values only that they are there: also NaN */
     bool selector, transform;
-    bool reads_tags; /* results carry the tags of points */
+    enum kap_rank rank; /* of a selector */
+    bool reads_tags;    /* results carry the tags of points */
     /* a selector whose choice is known only at the end: points are kept in a ring, choose() returns the one */
     bool keeps_points;
     bool point_times; /* results always have their own times */
@@ -129,6 +130,8 @@ void kap_reduce_progress(struct kap_node *n, void *state, void *gs, const struct
 void kap_reduce_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out);
 enum kap_status kap_reduce_load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                                 struct kap_error *err);
+/* Completes the columns of a window if its only child is a selector that passes other fields on. */
+void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_columns *c);
 void kap_reduce_needs(const struct kap_graph_node *node, struct kap_columns *c);
 void kap_reduce_reach(const struct kap_graph_node *node, struct kap_node_reach *ret);
 int64_t kap_reduce_latest(const void *state, const void *gs);

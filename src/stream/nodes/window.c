@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
+#include "stream/nodes/reduce.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/rows.h"
 
@@ -81,6 +82,7 @@ static enum kap_status open_window(struct kap_node *n, void *state, struct kap_e
     s->cfg = kap_node_config(n);
     KAP_TRY(check_span(s->cfg, err));
     kap_columns_below(kap_node_graph(n), &s->keep);
+    kap_reduce_note_selector(kap_node_graph(n), &s->keep);
     s->nameless = kap_sym_c("barrier");
     const int64_t fill_ns = s->cfg->fill_period ? s->cfg->period_ns : 0;
     if (__builtin_add_overflow(s->cfg->every_ns, fill_ns, &s->span_ns))

@@ -6,11 +6,15 @@
 #include "lang/lambda/expr.h"
 #include "lang/pipeline/graph.h"
 
+enum kap_rank { KAP_RANK_NONE, KAP_RANK_LARGEST, KAP_RANK_SMALLEST, KAP_RANK_LATEST }; /* what a selector prefers */
+
 struct kap_columns {
     bool all;                     /* every field, and tags */
     bool tags;                    /* tags outside the group are read */
     const struct kap_sym **names; /* fields that are read */
     size_t n, cap;
+    const struct kap_sym *selected; /* the only reader is a selector of this field (other_fields.h); or NULL */
+    enum kap_rank rank;
 };
 
 void kap_columns_done(struct kap_columns *c);

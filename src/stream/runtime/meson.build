@@ -4,6 +4,7 @@ sources += files(
     'filling.c',
     'lanes.c',
     'node.c',
+    'other_fields.c',
     'plan.c',
     'point_set.c',
     'reach.c',

@@ -5,6 +5,7 @@
  * a window that is computed point by point. */
 #include "stream/runtime/window_ring.h"
 #include "base/mem.h"
+#include "stream/runtime/other_fields.h"
 
 #include <math.h>
 
@@ -12,6 +13,7 @@ enum {
     CHUNK = KAP_RING_CHUNK, /* the bits of `present` */
     MOVE_LEAST = CHUNK / 4, /* so much room is worth moving the others for */
     CACHE_LINE = 64,
+    WIDE_FIELDS = 4, /* Fewer take less time and memory in columns than as other fields. */
 };
 
 struct column {
@@ -168,9 +170,12 @@ static uint64_t next_place(const struct kap_ring *r)
     return (r->chunks - 1) * CHUNK + r->last_n;
 }
 
-static void put(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_field *f)
+/* `col`: a guess of its column, or NULL. Returns the guess for the next field. */
+static inline struct column *put(struct kap_ring *r, struct kap_ring_chunk *c, struct column *col,
+                                 const struct kap_field *f)
 {
-    struct column *col = column_of(r, c, f->key, f->v.type);
+    if (!col || col->key != f->key || col->type != f->v.type)
+        col = column_of(r, c, f->key, f->v.type);
     union kap_ring_cell *cell = &col->v[r->last_n];
     col->present |= UINT32_C(1) << r->last_n;
     switch (f->v.type) {
@@ -187,6 +192,7 @@ static void put(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_f
     case KAP_MISSING:
     case KAP_REGEX: break;
     }
+    return col->next;
 }
 
 static void put_tags(struct kap_ring *r, struct extra *x, const struct kap_tags *tags)
@@ -235,14 +241,28 @@ static bool is_plain(const struct kap_ring *r, const struct kap_ring_chunk *c, u
     return col->key == r->only && col->type == r->only_type && !col->next && col->present == UINT32_MAX >> (CHUNK - n);
 }
 
+static inline void put_fields(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_point *p,
+                              const struct kap_columns *keep)
+{
+    const struct kap_sym *only = !keep->all && keep->n == 1 ? keep->names[0] : NULL;
+    struct column *next = &c->column;
+    if (keep->selected && (p->nfields >= WIDE_FIELDS || r->others)) {
+        only = keep->selected;
+        r->bytes -= r->others ? r->others->bytes : 0;
+        r->others = kap_other_fields_push(r->others, r->n, p, keep);
+        r->bytes += r->others->bytes;
+    }
+    for (uint32_t i = 0; i < p->nfields; i++)
+        if (only ? p->fields[i].key == only : kap_columns_has(keep, p->fields[i].key))
+            next = put(r, c, next, &p->fields[i]);
+}
+
 void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
 {
     struct kap_ring_chunk *c = chunk_with_room(r);
     const bool was_odd = r->last_n && !is_plain(r, c, r->last_n), first = r->n == 0 && r->last_n == 0;
     put_time(r, c, p->time_ns);
-    for (uint32_t i = 0; i < p->nfields; i++)
-        if (kap_columns_has(keep, p->fields[i].key))
-            put(r, c, &p->fields[i]);
+    put_fields(r, c, p, keep);
     if (keep->tags)
         put_tags(r, extra_of(r, c), p->tags);
     r->last_n++;
@@ -306,6 +326,12 @@ int64_t kap_ring_newest_time(const struct kap_ring *r)
 
 void kap_ring_pop(struct kap_ring *r, size_t n)
 {
+    if (r->others && n < r->n) {
+        kap_other_fields_pop(r->others, n);
+    } else if (r->others) {
+        r->bytes -= r->others->bytes;
+        kap_free(KAP_STEAL(r->others));
+    }
     while (n && r->first) {
         struct kap_ring_chunk *c = r->first;
         const uint32_t all = chunk_n(r, c);
@@ -346,15 +372,16 @@ void kap_ring_done(struct kap_ring *r)
 
 struct kap_ring_iter kap_ring_begin(const struct kap_ring *r)
 {
-    return (struct kap_ring_iter){ r->first, r->skip };
+    return (struct kap_ring_iter){ .chunk = r->first, .i = r->skip };
 }
 
 struct kap_ring_iter kap_ring_at(const struct kap_ring *r, size_t index)
 {
     const struct kap_ring_chunk *c = r->first;
-    for (index += r->skip; index >= CHUNK; index -= CHUNK)
+    size_t i = index + r->skip;
+    for (; i >= CHUNK; i -= CHUNK)
         c = c->next;
-    return (struct kap_ring_iter){ c, (uint32_t)index };
+    return (struct kap_ring_iter){ .chunk = c, .i = (uint32_t)i, .index = index };
 }
 
 static struct kap_value value_at(const struct kap_ring_chunk *c, const struct column *col, uint32_t i)
@@ -396,6 +423,8 @@ bool kap_ring_next(const struct kap_ring *r, struct kap_ring_iter *it, struct ka
     for (const struct column *col = &c->column; col && col->key; col = col->next)
         if (col->present & (UINT32_C(1) << it->i))
             kap_field_buf_add(fields, col->key, value_at(c, col, it->i));
+    if (r->others)
+        kap_other_fields_read(r->others, it->index++, &it->cursor, fields);
     p->time_ns = chunk_time(c, it->i);
     p->tags = tags_at(c, it->i, p->group->tags);
     p->fields = fields->v;
@@ -507,21 +536,45 @@ static void save_column(const struct kap_ring_chunk *c, const struct column *col
     }
 }
 
+static void save_chunk(const struct kap_ring *r, const struct kap_ring_chunk *c, struct kap_snap *w)
+{
+    const uint32_t from = c == r->first ? r->skip : 0, to = chunk_n(r, c), bits = live(r, c);
+    kap_snap_byte(w, (uint8_t)(to - from));
+    save_times(c, from, to, w);
+    save_tags(c, from, to, w);
+    uint64_t ncolumns = 0;
+    for (const struct column *col = &c->column; col && col->key; col = col->next)
+        ncolumns++;
+    kap_snap_u64(w, ncolumns);
+    for (const struct column *col = &c->column; col && col->key; col = col->next)
+        save_column(c, col, from, bits, w);
+}
+
+/* Other fields are saved as columns with gaps. */
+static void save_with_others(const struct kap_ring *r, struct kap_snap *w)
+{
+    const struct kap_columns all = { .all = true, .tags = true };
+    struct kap_ring part = { 0 };
+    struct kap_field_buf fields = { 0 };
+    struct kap_point p = { .group = &(struct kap_group){ .tags = kap_tags_empty } };
+    for (struct kap_ring_iter it = kap_ring_begin(r); kap_ring_next(r, &it, &fields, &p);) {
+        kap_ring_push(&part, &p, &all);
+        if (part.n < CHUNK && it.index < r->n)
+            continue;
+        save_chunk(&part, part.first, w);
+        kap_ring_done(&part);
+    }
+    kap_field_buf_done(&fields);
+}
+
 void kap_ring_save(const struct kap_ring *r, struct kap_snap *w)
 {
     kap_snap_u64(w, r->n);
-    for (const struct kap_ring_chunk *c = r->first; c; c = c->next) {
-        const uint32_t from = c == r->first ? r->skip : 0, to = chunk_n(r, c), bits = live(r, c);
-        kap_snap_byte(w, (uint8_t)(to - from));
-        save_times(c, from, to, w);
-        save_tags(c, from, to, w);
-        uint64_t ncolumns = 0;
-        for (const struct column *col = &c->column; col && col->key; col = col->next)
-            ncolumns++;
-        kap_snap_u64(w, ncolumns);
-        for (const struct column *col = &c->column; col && col->key; col = col->next)
-            save_column(c, col, from, bits, w);
-    }
+    if (r->others)
+        save_with_others(r, w);
+    else
+        for (const struct kap_ring_chunk *c = r->first; c; c = c->next)
+            save_chunk(r, c, w);
 }
 
 struct loaded_column {

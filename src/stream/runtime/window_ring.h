@@ -26,7 +26,8 @@ struct kap_ring {
     uint64_t undefined_end;     /* place behind the latest NaN, in all that went through the ring; 0: there was none */
     const struct kap_sym *only; /* with `only_type`: the first point's first field */
     enum kap_type only_type;
-    uint32_t odd; /* chunks with other fields than that one, or points without it */
+    uint32_t odd;                    /* chunks with other fields than that one, or points without it */
+    struct kap_other_fields *others; /* of wide points, if only a selector reads the ring; or NULL */
 };
 
 void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep);
@@ -49,6 +50,7 @@ void kap_ring_done(struct kap_ring *r);
 struct kap_ring_iter {
     const struct kap_ring_chunk *chunk;
     uint32_t i;
+    size_t index, cursor; /* in the ring, and in its other fields */
 };
 struct kap_ring_iter kap_ring_begin(const struct kap_ring *r);
 /* At the `index`-th point, which must be there: costs a step for each chunk before it. */

@@ -112,6 +112,70 @@ TEST(columns_say_what_points_say)
             compare(window, (window + shape) % 3, window * 10 + (window + shape) % 3);
 }
 
+static void add_wide_line(struct kap_random *r, int i, struct kap_buf *b)
+{
+    static const char *const values[] = {
+        "v=1", "v=2", "v=2i", "v=0", "v=-3.5", "v=9i", "v=4", "v=5", "v=\"x\"", "u=1"
+    };
+    kap_buf_addf(b, "m,h=%d %s,n=%di", i % 3, values[kap_random_below(r, i < POINTS / 2 ? 8 : 10)], i);
+    if (kap_random_below(r, 8))
+        kap_buf_addf(b, ",f=%d.0,s=\"%.*s\",b=%c", i % 3, i % 4, "abc", "tf"[i % 2]);
+    kap_buf_addf(b, " %d\n", 1000000 + 1000 * (i - (int)kap_random_below(r, 3)));
+}
+
+/* A window with a second child keeps all fields of all points. */
+static void run_selector(const char *window, const char *selector, bool keeps_all, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf script = { 0 }, name = { 0 };
+    struct kap_random r;
+    kap_random_seed(&r, 3);
+    kap_buf_addf(&script, "var w = stream|from()|window().%s\nw|%s|log()\n%s", window, selector,
+                 keeps_all ? "w|count('n')" : "");
+    kap_buf_addf(&name, "%.*s3", (int)strcspn(selector, "("), selector);
+    struct kap_rig *rig = script_rig(script.p);
+    kap_rig_collect(rig, name.p, out);
+    for (int i = 0; i < POINTS; i++) {
+        KAP_AUTO_BUF struct kap_buf b = { 0 };
+        add_wide_line(&r, i, &b);
+        script_write(rig, b.p);
+        if (keeps_all || i % 199)
+            continue;
+        kap_buf_reset(&b);
+        kap_rig_save(rig, &b);
+        kap_rig_free(rig);
+        rig = script_rig(script.p);
+        assert_int_equal(kap_rig_load(rig, kap_buf_str(&b), NULL), KAP_OK);
+        kap_rig_collect(rig, name.p, out);
+    }
+    kap_rig_free(rig);
+}
+
+TEST(a_selected_point_has_all_its_fields)
+{
+    static const char *const selectors[] = { "max('v')", "min('v')", "first('v')", "last('v')",
+                                             "percentile('v', 70.0)" };
+    for (size_t i = 0; i < WINDOWS * KAP_COUNT(selectors); i++) {
+        KAP_AUTO_BUF struct kap_buf want = { 0 }, got = { 0 };
+        run_selector(windows[i % WINDOWS], selectors[i / WINDOWS], true, &want);
+        run_selector(windows[i % WINDOWS], selectors[i / WINDOWS], false, &got);
+        assert_non_null(strstr(want.p, "abc"));
+        assert_string_equal(got.p, want.p);
+    }
+}
+
+TEST(a_window_saves_other_fields_only_of_points_that_can_be_selected)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_rig *rig = script_rig("stream|from()|window().period(1h).every(1m)|max('v')|log()");
+    for (int i = 0; i < POINTS; i++)
+        kap_buf_addf(&b, "m v=%d,a=1,b=2,c=3,d=4,e=5,f=6 %d\n", i * 7919 % 1009, i);
+    script_write(rig, b.p);
+    kap_buf_reset(&b);
+    kap_rig_save(rig, &b);
+    assert_in_range(b.n, 8 * POINTS, 16 * POINTS);
+    kap_rig_free(rig);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
