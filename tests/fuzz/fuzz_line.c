@@ -17,8 +17,10 @@ static void check(bool ok)
 static void same_point(const struct kap_point *a, const struct kap_point *b)
 {
     check(a->name == b->name && a->time_ns == b->time_ns && a->nfields == b->nfields && kap_tags_eq(a->tags, b->tags));
-    for (uint32_t i = 0; i < a->nfields; i++)
-        check(a->fields[i].key == b->fields[i].key && kap_value_eq(&a->fields[i].v, &b->fields[i].v));
+    for (uint32_t i = 0; i < a->nfields; i++) {
+        const struct kap_value *v = kap_point_field(b, a->fields[i].key);
+        check(v && kap_value_eq(&a->fields[i].v, v));
+    }
 }
 
 static void same_batch(const struct kap_line_batch *a, const struct kap_line_batch *b)
