@@ -2802,7 +2802,9 @@ paths:
       tags: [server]
       summary: Reload the sources of sideload nodes.
       responses:
-        '204': {description: The sources will be reloaded.}
+        '204': {description: All members that are reached use the new values.}
+        '500': {description: A source or a member has failed. The others were reloaded., content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}}
+        '503': {description: The cluster has not confirmed the reload., content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/debug/vars:

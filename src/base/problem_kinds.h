@@ -22,6 +22,7 @@ KIND(MEMBER_STOPPED, "MemberStopped", "member", CLUSTER, ERROR, 0, 300, POLLED)
 KIND(MEMBER_DEGRADED, "MemberDegraded", "member", CLUSTER, ERROR, 10, 45, POLLED)
 KIND(MEMBER_NOT_READY, "MemberNotReady", "member", CLUSTER, CRITICAL, 10, 60, POLLED)
 KIND(CLOCKS_DIFFER, "ClocksDiffer", "member", CLUSTER, ERROR, 4, 60, POLLED)
+KIND(ZONES_DIFFER, "ZonesDiffer", "", CLUSTER, ERROR, 0, 60, POLLED)
 KIND(JOIN_FAILS, "JoinFails", "", CLUSTER, ERROR, 10, 120, POLLED)
 
 /* Settings of the cluster */
@@ -47,6 +48,9 @@ KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, POLLED)
 /* Queries and scrapes */
 
 /* Requests of tasks, UDFs and sideloads */
+KIND(REQUESTS_FAIL, "RequestsFail", "destination", CLUSTER, ERROR, 5, 60, 600)
+KIND(QUEUE_OVERFLOWS, "QueueOverflows", "task", CLUSTER, CRITICAL, 0, 0, 60)
+KIND(SIDELOAD_FAILS, "SideloadFails", "source", CLUSTER, ERROR, 0, 0, 0)
 
 /* Handlers */
 KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, POLLED)

@@ -351,3 +351,13 @@ int64_t kap_tz_to_utc(const struct kap_tz *tz, int64_t local_s, enum kap_tz_choi
         return kap_tz_find_change(tz, by_new_s, by_old_s);
     return new_fits && !old_fits ? by_new_s : by_old_s;
 }
+
+/* The year is fixed, and late enough to follow each zone's present rule. */
+uint64_t kap_tz_hash_local(void)
+{
+    const int64_t begin_of_2037_s = 2114380800;
+    uint64_t hash = 0;
+    for (int64_t day = 0; day < 365; day++)
+        hash = hash * 1000003 + (uint64_t)kap_tz_ahead_s(&kap_tz_local, kap_instant_ns(begin_of_2037_s + day * 86400));
+    return hash | 1;
+}

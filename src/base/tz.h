@@ -35,6 +35,9 @@ int64_t kap_tz_find_change(const struct kap_tz *tz, int64_t from_s, int64_t to_s
 /* Instants before 1678 or after 2261 are the nearest one of these years. */
 int64_t kap_instant_ns(int64_t instant_s);
 
+/* Equal for processes whose zones have the same offsets, such as Europe/Berlin and Europe/Paris, whenever they have started. Never 0. */
+uint64_t kap_tz_hash_local(void);
+
 /* From the bytes of a file; for tests. */
 enum kap_status kap_tz_read(struct kap_str file, struct kap_tz **ret, struct kap_error *err);
 

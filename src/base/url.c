@@ -64,6 +64,15 @@ struct kap_url kap_url_split_at_slash(struct kap_str text)
     return split_url(text, "/");
 }
 
+struct kap_str kap_url_find_public_address(struct kap_str text)
+{
+    const struct kap_str address = kap_url_split_at_slash(text).address;
+    size_t n = 0;
+    while (n < address.n && address.p[n] != '?' && address.p[n] != '#')
+        n++;
+    return n ? kap_strn(address.p, n) : KAP_STR("(no host)");
+}
+
 bool kap_url_is_http(struct kap_str text)
 {
     const struct kap_str scheme = kap_url_split(text).scheme;

@@ -22,6 +22,8 @@ struct kap_url {
 struct kap_url kap_url_split(struct kap_str text);
 /* The same, but only '/' ends the address: the password may contain '?' and '#'. */
 struct kap_url kap_url_split_at_slash(struct kap_str text);
+/* The host and port, without anything that may be a secret. */
+struct kap_str kap_url_find_public_address(struct kap_str text);
 /* Does the text begin with http:// or https://, in any letter case? */
 bool kap_url_is_http(struct kap_str text);
 

@@ -143,6 +143,7 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
                                              .alerts = d->alerts,
                                              .engine = d->engine,
                                              .data_dir = d->data_dir,
+                                             .services = &d->services.api,
                                              .log = d->input_log,
                                              .standby = d->services.standby,
                                              .stores_responses = d->services.api.alerts_are_stored,

@@ -150,6 +150,7 @@ struct kap_daemon {
     struct kap_users *users;
     struct kap_auth *auth;
     struct kap_timer loader;
+    struct kap_timer sideloader;
     _Atomic bool has_loaded; /* since it began to work in its cluster */
     struct kap_stats_service *stats;
     struct kap_monitor *monitor;

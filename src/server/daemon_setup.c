@@ -51,9 +51,18 @@ static int64_t run(void *ctx)
     return KAP_TIMER_IDLE;
 }
 
+static int64_t reload_sideloads(void *daemon)
+{
+    struct kap_error err;
+    if (kap_order_reload_sideloads(((struct kap_daemon *)daemon)->order, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "run", "the sources of sideload were not all reloaded", kap_kv_s("err", err.msg));
+    return KAP_TIMER_IDLE;
+}
+
 void kap_daemon_set_up(struct kap_daemon *d)
 {
     kap_timer_start(&d->loader, "loader", run, d, 0);
+    kap_timer_start(&d->sideloader, "sideload", reload_sideloads, d, KAP_TIMER_IDLE);
 }
 
 void kap_daemon_began_work(void *ctx)

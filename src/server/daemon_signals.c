@@ -1,7 +1,6 @@
 /* Signals: SIGHUP reads the configuration again, SIGTERM and SIGINT stop the server (daemon_stop.c). */
 #include "server/daemon_impl.h"
 #include "server/notify.h"
-#include "stream/nodes/sideload.h"
 #include <signal.h>
 #include <unistd.h>
 
@@ -59,7 +58,7 @@ static void reload(struct kap_daemon *d)
     kap_log(KAP_LOG_INFO, "run",
             "SIGHUP received: reading the configuration, certificates, the load directory and files of sideload again");
     reload_config(d);
-    kap_sideload_reload();
+    kap_timer_within(&d->sideloader, 0);
     kap_timer_within(&d->loader, 0);
 }
 

@@ -11,6 +11,7 @@
 #include "base/pool.h"
 #include "base/stopping.h"
 #include "base/thread.h"
+#include "stream/runtime/jobs.h"
 
 #include <unistd.h>
 
@@ -70,6 +71,7 @@ static void stop_input(struct kap_daemon *d)
     kap_httpd_stop(d->httpd, KAP_MIN(http->shutdown_timeout_ns, KAP_MAX(PATIENCE_NS - elapsed_ns(d), 0)));
     kap_daemon_stop_step(d, "the [load] directory");
     kap_timer_stop(&d->loader);
+    kap_timer_stop(&d->sideloader);
     kap_daemon_stop_step(d, "statistics and heartbeat");
     kap_stats_service_free(KAP_STEAL(d->stats));
     kap_heartbeat_free(KAP_STEAL(d->heartbeat));
@@ -96,6 +98,8 @@ static int64_t stop_in_order(void *arg)
     atomic_store(&d->stop.stage, KAP_STOP_TASKS_STORED);
     kap_daemon_stop_step(d, "changes of tasks and copies of checkpoints");
     kap_tasks_end(d->tasks);
+    kap_daemon_stop_step(d, "requests of tasks");
+    kap_jobs_await_threads();
     kap_daemon_stop_step(d, "the audit and calls of other members");
     kap_records_stop(d->records);
     kap_peers_stop(d->peers);

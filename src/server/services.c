@@ -10,7 +10,6 @@
 #include "base/mem.h"
 #include "base/shadow.h"
 #include "base/size.h"
-#include "base/stopping.h"
 #include "net/influxdb/queues.h"
 #include "stream/runtime/shadow_services.h"
 #include "inputs/scaling/scaling.h"
@@ -114,18 +113,9 @@ static enum kap_status loopback(void *ctx, const struct kap_point *p, const stru
     return kap_order_send_lines(s->order, &w, false, err);
 }
 
-/* Before a node waits for an answer from outside. Afterwards: kap_engine_pause(false). */
-static void ask_outside(const struct kap_daemon_services *s)
-{
-    kap_alerts_bundle(s->alerts, false); /* alerts do not wait for the answer */
-    kap_engine_pause(true);
-}
-
 static void http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
-    ask_outside(ctx);
     kap_http_client_request(req, ret, arena);
-    kap_engine_pause(false);
 }
 
 /* The code of a request's result has the status in its lowest bits, and a digest of the request's body above them. */
@@ -144,10 +134,16 @@ static bool make_request(void *ctx, struct kap_once_result *ret)
     struct request *r = ctx;
     kap_http_client_request(r->req, r->reply, r->arena);
     r->was_sent = true;
-    if (ret)
+    if (ret) {
         ret->code = r->digest | (r->reply->status & STATUS_MASK);
-    return r->reply->status ||
-           !kap_stop_is_overdue(); /* Another replica makes a request that the stop has cancelled. */
+        ret->is_unreached = r->reply->is_unreached;
+    }
+    return !r->reply->is_cancelled;
+}
+
+static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret)
+{
+    return kap_once_run_work(((const struct kap_daemon_services *)ctx)->once, work, ret);
 }
 
 /* The name of a request lacks the body, so that a task which has lost state still finds the responses to its requests. Requests with
@@ -166,21 +162,20 @@ static void http_once(void *ctx, const struct kap_request_origin *origin, const 
                                         .name = kap_buf_str(&name),
                                         .most_ns = (req->timeout_ns ? req->timeout_ns : KAP_HTTP_TIMEOUT_NS) +
                                                    REQUEST_MARGIN_NS,
-                                        .cancel = &kap_stop_overdue,
+                                        .cancel = req->cancel,
                                         .run = make_request,
                                         .ctx = &r,
                                         .caller = origin->caller };
-    bool is_known;
-    ask_outside(s);
+    enum kap_once_end end;
     do {
-        is_known = kap_once_run_work(s->once, &work, &result) == KAP_ONCE_KNOWN;
+        end = kap_once_run_work(s->once, &work, &result);
         kap_buf_done(&result.data);
-    } while (is_known && (result.code & ~STATUS_MASK) != r.digest && !r.was_sent);
-    if (is_known)
+    } while (end == KAP_ONCE_KNOWN && (result.code & ~STATUS_MASK) != r.digest && !r.was_sent);
+    ret->is_cancelled |= end == KAP_ONCE_CANCELLED;
+    if (end == KAP_ONCE_KNOWN)
         *ret = (struct kap_http_reply){ .status = (int)(result.code & STATUS_MASK),
                                         .body = KAP_STR("the log of another member has the response"),
                                         .error = "another member got no response" };
-    kap_engine_pause(false);
 }
 
 static const struct kap_httppost_endpoint *httppost_endpoint(void *ctx, struct kap_str name)
@@ -236,19 +231,13 @@ static enum kap_status scale_check(void *ctx, const char *service, struct kap_st
 static enum kap_status scale_get(void *ctx, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
-    ask_outside(s);
-    const enum kap_status st = kap_scaling_get(kap_overrides_config(s->overrides), what, ret, err);
-    kap_engine_pause(false);
-    return st;
+    return kap_scaling_get(kap_overrides_config(s->overrides), what, ret, err);
 }
 
 static enum kap_status scale_set(void *ctx, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
-    ask_outside(s);
-    const enum kap_status st = kap_scaling_set(kap_overrides_config(s->overrides), what, copies, err);
-    kap_engine_pause(false);
-    return st;
+    return kap_scaling_set(kap_overrides_config(s->overrides), what, copies, err);
 }
 
 static bool leads(void *ctx, struct kap_str task)
@@ -284,6 +273,7 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
         .loopback = loopback,
         .http = http,
         .http_once = http_once,
+        .run_once = run_once,
         .httppost_endpoint = httppost_endpoint,
         .influxdb_keeps = true,
         .influxdb_write = influxdb_write,

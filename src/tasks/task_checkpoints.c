@@ -10,6 +10,7 @@
 #include "base/files.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/stopping.h"
 #include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
 
@@ -150,18 +151,33 @@ static bool write_part(void *ctx, struct kap_str bytes)
     return !wr->failed;
 }
 
-/* KAP_ENOTFOUND: the task has no state. KAP_ESTATE: it does not execute any more. */
+/* The checkpoints of other tasks do not wait for a busy UDF. Its own must follow, even if nothing changes. */
+static void postpone_saving(struct kap_tasks *t, struct kap_str id)
+{
+    kap_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    if (e)
+        e->running.saved_moves = 0;
+    kap_unlock(&t->lock);
+    kap_tasks_save_soon(t, id);
+}
+
+/* KAP_ENOTFOUND: the task has no state. KAP_ESTATE: it does not execute any more, or is saved later. */
 static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint64_t graph, char **temporary,
                                    struct kap_buf *copy, int64_t *ret_position_ns, struct kap_error *err)
 {
     struct writing wr = { .copy = copy, .err = err };
     struct kap_error gone;
     KAP_TRY(kap_checkpoint_begin(t->opt.checkpoints, id, graph, &wr.w, err));
-    const struct kap_save_sink sink = { .part = write_part, .ctx = &wr, .ret_position_ns = ret_position_ns };
+    const struct kap_save_sink sink = {
+        .part = write_part, .ctx = &wr, .ret_position_ns = ret_position_ns, .is_impatient = !kap_stop_is_overdue()
+    };
     const enum kap_status st = kap_engine_task_save_to(t->opt.engine, id, &sink, &gone);
     if (st == KAP_OK && (wr.bytes || is_always_saved(t, id)))
         return kap_checkpoint_end(wr.w, *ret_position_ns, temporary, err);
     kap_checkpoint_drop(wr.w);
+    if (st == KAP_ETIMEOUT)
+        postpone_saving(t, id);
     if (wr.failed)
         return KAP_EIO;
     return st == KAP_OK ? KAP_ENOTFOUND : KAP_ESTATE;

@@ -20,6 +20,7 @@ import time
 from endpoint import Endpoint
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+HANG = '|where(lambda: cbrt("v") > -1.0)'  # see Member.plant_hang()
 SOAK = bool(os.environ.get('KAP_SOAK'))
 SERVERS = ROOT / 'build/servers'  # scripts/install-packages unpacks them
 os.environ['PATH'] = f'{SERVERS}/usr/bin:{SERVERS}/usr/sbin:{os.environ["PATH"]}'
@@ -180,6 +181,15 @@ data_dir = "{self.folder}/data"
 
     def command(self):
         return [self.build / 'cmd/kapacitord', '-config', self.config]
+
+    def plant_hang(self):
+        """Before its start. Its worker then hangs at the nodes HANG for a point with v=667, until the returned file is deleted."""
+        armed = self.folder / 'armed'
+        armed.touch()
+        command = ['env', f'LD_PRELOAD={self.build.resolve()}/tests/e2e/libfaults.so', f'KAP_FAULTS_ARMED={armed}',
+                   f'ASAN_OPTIONS={os.environ.get("ASAN_OPTIONS", "")}:verify_asan_link_order=0', *self.command()]
+        self.command = lambda: command
+        return armed
 
     def start(self, wait=True):
         stderr = open(self.folder / 'stderr.log', 'ab')

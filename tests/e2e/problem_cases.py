@@ -230,6 +230,53 @@ def refuse_the_points_of_a_task(scene):
 # Requests of tasks, UDFs and sideloads
 
 
+@case('RequestsFail')
+def refuse_requests(scene):
+    scene.start()
+    sink = scene.open_sink(500)
+    scene.define('post', f"stream|from()|stats(1s)|httpPost('{sink.url}')")
+    scene.first.write('m v=1')
+    yield {'destination': sink.url.split('/')[2]}
+    sink.status = 200
+
+
+@case('QueueOverflows')
+def fill_the_queue_of_requests(scene):
+    scene.start()
+    sink = scene.open_sink()
+    sink.delay = 5
+    scene.define('post', f"stream|from()|httpPost('{sink.url}')")
+    for _ in range(4):
+        scene.first.write(f'm v="{"x" * 50000}"\n' * 100)
+    yield {'task': 'post'}
+    sink.delay = 0
+
+
+@case('SideloadFails')
+def break_a_file_of_sideload(scene):
+    scene.start()
+    folder = scene.first.folder / 'limits'
+    folder.mkdir()
+    scene.define('side', f"stream|from()|sideload().source('file://{folder}').order('a.json').field('limit', 1)")
+    (folder / 'a.json').write_text('{')
+    scene.first.request('POST', '/kapacitor/v1/sideload/reload')
+    yield {'source': str(folder)}
+    (folder / 'a.json').write_text('{}')
+    scene.first.request('POST', '/kapacitor/v1/sideload/reload')
+
+
+@case('ZonesDiffer', members=2)
+def start_a_member_in_another_zone(scene):
+    other = scene.members[1]
+    command = other.command
+    other.command = lambda: ['env', 'TZ=XXX-3:17', *command()]
+    scene.start()
+    yield {}
+    other.stop()
+    other.command = command
+    other.start()
+
+
 # Handlers
 
 

@@ -16,7 +16,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import (SOAK, Cluster, Sink, define_on_each, free_ports, kill_together,  # noqa: E402
+from cluster import (HANG, SOAK, Cluster, Sink, define_on_each, free_ports, kill_together,  # noqa: E402
                      wait_delivered, wait_for, wait_settled, wait_stored)
 from influxdb import InfluxDBMock, SharedServers  # noqa: E402
 
@@ -457,13 +457,13 @@ data|window().period(5m)|count('v').as('n')|alert().crit(lambda: "n" > 10).post(
     def test_an_unsent_alert_precedes_its_recovery_after_a_crash(self):
         """After a crash of all, the input log has an alert that was not raised, and InfluxDB its recovery. A follower's event takes a moment
         to reach its topic, so each member has some of the tasks."""
-        now, was_killed = int(time.time()), threading.Event()
-        hanging, sink = Sink(lambda _: was_killed.wait(60)), Sink()
-        script = f"""stream|from().measurement('hang')|httpPost('{hanging.url}').timeout(1m)
+        now, sink = int(time.time()), Sink()
+        script = f"""stream|from().measurement('hang'){HANG}
         stream|from().measurement('unsent')|window().period(10m)|last('v').as('v')
             |alert().id('{{{{ .TaskName }}}}').crit(lambda: "v" > 0).stateChangesOnly().post('{sink.url}')"""
-        with Cluster(sys.argv[1], ('left', 'right')) as cluster, contextlib.closing(hanging), contextlib.closing(sink):
+        with Cluster(sys.argv[1], ('left', 'right')) as cluster, contextlib.closing(sink):
             members = cluster.members
+            hangs = [member.plant_hang() for member in members]
             for member in members:
                 member.set_influxdb(config(self.influx.url))
                 member.set_task_redundancy(1)
@@ -474,11 +474,12 @@ data|window().period(5m)|count('v').as('n')|alert().crit(lambda: "n" > 10).post(
             wait_for('an earlier alert has ended', lambda: len(sink.all()) == 2 * len(names), 30)
             wait_delivered(members)
             wait_stored(members)
-            members[0].write(f'hang v=1 {now}\nunsent v=1 {now - 20}', 'd', precision='s')
+            members[0].write(f'hang v=667 {now}\nunsent v=1 {now - 20}', 'd', precision='s')
             for member in members:
                 member.get('/input/schema')  # waits for the log
             kill_together(members)
-            was_killed.set()
+            for armed in hangs:
+                armed.unlink()
             self.influx.write([f'unsent v=0 {now - 10}'])
             for member in members:
                 member.start(wait=False)

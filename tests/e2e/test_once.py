@@ -18,7 +18,7 @@ import unittest
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, kill_together, soak_only, wait_for, wait_one_view, wait_probes  # noqa: E402
+from cluster import ROOT, Cluster, Sink, kill_together, soak_only, wait_for, wait_one_view, wait_probes  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -34,6 +34,16 @@ INFLUXDB = '''
 QUERY = '''batch
     |query('SELECT value FROM d.r.m').period(1s).every(1s)
     |log()
+'''
+STAMP = f'''
+import os, sys, time
+sys.path.insert(0, {str(ROOT / 'docs/examples/udf')!r})
+import kapudf
+class Stamp(kapudf.Function):
+    def point(self, point):
+        time.sleep(0.01)
+        self.send({{**point, 'time': time.time_ns(), 'fields': {{**point['fields'], 'who': os.getppid()}}}})
+kapudf.run(Stamp)
 '''
 
 
@@ -158,6 +168,75 @@ class Once(unittest.TestCase):
         wait_for('the points', lambda: len({line.split()[-1] for line in written}) == 10)
         self.assertEqual([line for line in written if 'code=0i' in line], [])
 
+    def test_a_hanging_endpoint_holds_only_its_own_requests_which_survive_a_restart(self):
+        released, alerts = threading.Event(), self.sink()
+        self.addCleanup(released.set)
+        sink = Sink(lambda _: released.wait(60))
+        self.addCleanup(sink.close)
+        member, = self.members = self.enterContext(Cluster(BUILD, ('a',))).start().members
+        post = f"|httpPost('{sink.url}').timeout(1h)"
+        self.define(f"""stream|from().measurement('m'){post}.codeField('code')|cumulativeSum('code')|httpOut('out')
+            stream|from().measurement('m')|alert().crit(lambda: "v" == 5).post('{alerts.url}')""")
+        member.post('/tasks', {'id': 'other', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': f"stream|from().measurement('n'){post}"})
+        member.write(''.join(f'm v={n} {n}\nn v={-n} {n}\n' for n in range(1, 6)), 'd', 'r', 's')
+        wait_for('the worker goes on', lambda: alerts.all() and len(sink.all()) == 2)
+        self.assertEqual(member.request('PATCH', '/kapacitor/v1/tasks/other', {'status': 'disabled'}, timeout=30)[0], 200)
+        self.assertEqual(member.stop(), 0)
+        released.set()
+        member.start()
+        wait_for('all points have their status', lambda: [row[1] for row in self.out(member)] == [5 * 200])
+        self.assertEqual(self.posted(sink), [-1, 1, 1, 2, 3, 4, 5])  # The first one was in progress.
+
+    def test_the_output_of_one_replica_of_a_function_counts_and_survives_its_member(self):
+        wait_one_view(self.make(f'[udf.functions.stamp]\nprog = "{sys.executable}"\nargs = ["-Bc", {json.dumps(STAMP)}]\ntimeout = "30s"\n'))
+        sink = self.sink()
+        self.define(f"stream|from()@stamp()|httpPost('{sink.url}')")
+
+        def write(member, first, last):
+            member.write(''.join(f'm v={n} {n}\n' for n in range(first, last + 1)), 'd', 'r', 's')
+
+        def await_request(n):
+            wait_for('the requests', lambda: n in self.posted(sink), 30)
+        write(self.members[0], 1, 20)
+        await_request(20)
+        server = sink.all()[-1].event['series'][0]['values'][0][2]
+        other, _, supplier = sorted(self.members, key=lambda m: m.process.pid == server)
+        write(other, 21, 40)
+        supplier.kill()
+        await_request(40)
+        supplier.start()
+        wait_for('it runs the task again', supplier.running, 30)
+        write(other, 41, 60)
+        await_request(60)
+        self.assertEqual(set(self.posted(sink)), set(range(1, 61)))
+        self.assertEqual([n for n in self.posted(sink) if not 20 <= n <= 40], [*range(1, 20), *range(41, 61)])
+
+    def test_all_replicas_reload_a_sideload_between_the_same_points(self):
+        first, second = self.members = self.enterContext(Cluster(BUILD, ('a', 'b'))).start().join().members
+        wait_one_view(self.members)
+        limit, statuses, written = 1, [], itertools.count(1)
+
+        def respond(request):
+            if limit > 1:  # Points arrive while the members read.
+                first.write(f'm v=1 {next(written)}', 'd', 'r', 's')
+            return statuses.pop() if statuses else 200, json.dumps({'all': {'limit': limit}}).encode()
+
+        def expect_sum(expected):
+            first.write(f'm v=1 {next(written)}', 'd', 'r', 's')
+            wait_for(f'both have the sum {expected}', lambda: all([row[1] for row in self.out(m)] == [expected] for m in self.members))
+        source = Endpoint(respond)
+        self.addCleanup(source.close)
+        self.define(f"stream|from()|sideload().source('{source.url}/?key=secret').order('all').field('limit', 0)|cumulativeSum('limit')|httpOut('out')")
+        limit = 10
+        self.assertEqual(second.request('POST', '/kapacitor/v1/sideload/reload')[0], 204)
+        expect_sum(1 + 1 + 10)
+        limit, statuses = 100, [503]  # for one of the members
+        status, text = second.request('POST', '/kapacitor/v1/sideload/reload')
+        self.assertEqual(status, 500)
+        self.assertIn('keeps its previous values: status 503', text)
+        self.assertNotIn('secret', text)
+        expect_sum(12 + 3 * 10)
+
     def check_state_of_batch_task(self, names):
         """InfluxDB holds the fourth response, so the state after three queries is the one to continue with."""
         released, ends = threading.Event(), []
@@ -192,7 +271,7 @@ class Once(unittest.TestCase):
 
     @soak_only
     def test_requests_that_a_stop_cancels_raise_no_alert(self):
-        """The requests take 30 s, and a stop cancels them after 20 s. The last point is the marker."""
+        """The requests take 30 s, and a stop does not wait for them. The last point is the marker."""
         self.make()
         sink, alerts = self.sink(), self.sink()
         sink.delay = 0.5
@@ -363,7 +442,7 @@ class Once(unittest.TestCase):
         self.addCleanup(responds.set)
         for n in itertools.count():
             leader.post('/tasks', {'id': f't{n}', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
-                                   f"stream|from()|httpPost('{endpoint.url}').timeout(60s)|httpOut('out')"})
+                                   f"stream|from()|httpPost('{endpoint.url}').timeout(60s).codeField('code')|httpOut('out')"})
             if f't{n}' not in leader.running():
                 break
             leader.request('DELETE', f'/kapacitor/v1/tasks/t{n}')

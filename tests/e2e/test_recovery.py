@@ -19,7 +19,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, define_on_each, kill_together, soak_only, wait_delivered, wait_for, wait_one_view, wait_stored  # noqa: E402
+from cluster import HANG, Cluster, Sink, define_on_each, kill_together, soak_only, wait_delivered, wait_for, wait_one_view, wait_stored  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -296,7 +296,7 @@ class Recovery(unittest.TestCase):
 
     def test_requests_are_not_repeated(self):
         sink = self.sink()
-        self.make(f"stream|from().measurement('m')|httpPost('{sink.url}')|window().periodCount(99).everyCount(1)|count('v')|httpOut('out')")
+        self.make(f"stream|from().measurement('m')|httpPost('{sink.url}').codeField('c')|window().periodCount(99).everyCount(1)|count('v')|httpOut('out')")
         self.points(1, 5)
         self.expect_count(5)
         self.kill_all()
@@ -381,7 +381,7 @@ class Recovery(unittest.TestCase):
 
     def test_the_next_member_makes_up_for_a_task_that_was_far_behind(self):
         (endpoint, posted, was_killed), sink = self.endpoint_that_hangs(), self.sink()
-        owner, other = self.make_with_one_replica(ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').timeout(60s)|alert()") % sink.url)
+        owner, other = self.make_with_one_replica(ALERT.replace('|alert()', f"|httpPost('{endpoint.url}').timeout(60s).codeField('c')|alert()") % sink.url)
         wait_one_view(self.members)
         other.write('m,host=a v=1 1\nm,host=a v=0 2\nm,host=a v=3 3', 'd', 'r', 's')
         wait_for('two requests', lambda: len(posted) == 2)
@@ -393,7 +393,7 @@ class Recovery(unittest.TestCase):
         self.assertEqual(posted, [1, 0, 0, 3, -1])
 
     @soak_only
-    def test_the_next_member_replays_all_points_of_a_task_that_has_written_no_checkpoint_for_long(self):
+    def test_the_next_member_makes_the_requests_that_wait_in_a_checkpoint(self):
         endpoint, posted, was_killed = self.endpoint_that_hangs()
         owner, other = self.make_with_one_replica(f"stream|from().groupBy('host')|cumulativeSum('v')|httpPost('{endpoint.url}').timeout(60s)",
                                                   '[task]\nsnapshot-interval = "1s"\n')
@@ -417,20 +417,21 @@ class Recovery(unittest.TestCase):
     def alerts_after_a_crash(self, sent, unsent, pause_s=0, script=ALERT):
         """The task of a single server is killed between these points of one host, each a value and a time. Returns the levels and
         times that arrive."""
-        was_killed, is_hanging, sink = threading.Event(), threading.Event(), self.sink()
-        endpoint = Endpoint(lambda request: is_hanging.set() or was_killed.wait(60) and 204)
-        self.addCleanup(endpoint.close)
-        self.addCleanup(was_killed.set)
-        self.make(f"stream|from().measurement('hang')|httpPost('{endpoint.url}').timeout(60s)\n" + script % sink.url, names=('serverA',))
-        self.write([f'm,host=a v={v} {t}' for v, t in sent] + ['hang v=1 1'] + [f'm,host=a v={v} {t}' for v, t in unsent[:-1]])
-        wait_for('the task hangs', is_hanging.is_set)
+        hanging, sink = self.sink(), self.sink()
+        member, = self.members = self.enterContext(Cluster(BUILD, ('serverA',))).members
+        armed = member.plant_hang()
+        member.start().post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
+                                       f"stream|from().measurement('hang')|httpPost('{hanging.url}'){HANG}\n" + script % sink.url})
+        self.write(['other v=1 1'] + [f'm,host=a v={v} {t}' for v, t in sent])
+        self.levels(sink, len(sent))
+        self.write(['hang v=667 1'] + [f'm,host=a v={v} {t}' for v, t in unsent[:-1]])
+        wait_for('the task hangs', hanging.all)
         time.sleep(pause_s)
         self.write(['m,host=a v=%d %d' % unsent[-1]])
-        self.levels(sink, len(sent))
         wait_delivered(self.members)
         wait_stored(self.members)
         self.kill_all()
-        was_killed.set()
+        armed.unlink()
         self.start_all()
         self.write(['m,host=marker v=1 99'])
         wait_for('the marker', lambda: any(d.event['id'] == 'marker' for d in sink.all()))

@@ -14,13 +14,12 @@ import signal
 import socket
 import sys
 import tempfile
-import threading
 import time
 import unittest
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, Sink, kill_together, soak_only, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
+from cluster import HANG, ROOT, Cluster, Sink, kill_together, soak_only, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -175,15 +174,17 @@ class Replicas(unittest.TestCase):
         self.check_late_answer(lambda taker: taker.kill(), 0)
 
     def check_late_answer(self, end, waited_s):
-        released = threading.Event()
-        self.addCleanup(released.set)
-        slow = Sink(lambda _: released.wait(60))
+        slow = Sink()
         self.addCleanup(slow.close)
-        self.begin(f"|httpPost('{slow.url}').timeout(1m)")
+        self.begin(f"|httpPost('{slow.url}'){HANG}")
         donor, taker = self.members
+        donor.stop()
+        armed = donor.plant_hang()
+        donor.start()
+        self.await_tasks()
         end(taker)
-        donor.write(f'm,host=h v=1 {START}', precision='s')
-        wait_for('the task waits for its request, and so gives no state', slow.all)
+        donor.write(f'm,host=h v=667 {START}', precision='s')
+        wait_for('the task hangs, and so gives no state', slow.all)
         taker.start()
         time.sleep(waited_s)
         self.assertEqual(taker.running(), set())
@@ -192,7 +193,7 @@ class Replicas(unittest.TestCase):
         donor.process.send_signal(signal.SIGSTOP)
         time.sleep(3.3)
         donor.process.send_signal(signal.SIGCONT)
-        released.set()
+        armed.unlink()
         self.await_tasks()
         self.assertEqual(taker.stats('kapacitor_handover')['from_checkpoint'], 0)
 

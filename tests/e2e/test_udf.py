@@ -81,6 +81,10 @@ def config(path):
     prog = "{sys.executable}"
     args = ["-c", {json.dumps(SLOW)}]
     timeout = "30s"
+  [udf.functions.silent]
+    prog = "{sys.executable}"
+    args = ["-c", {json.dumps(SLOW.replace('self.send', 'if point["fields"]["usage"]: self.send'))}]
+    timeout = "4s"
   [udf.functions.elsewhere]
     socket = "{path}"
     timeout = "30s"
@@ -260,6 +264,12 @@ class Functions(unittest.TestCase):
         self.write(1, [2.0])
         wait_for('the other task goes on', lambda: self.field('other', 'usage') == 2)
         self.assertEqual(self.error_of('other'), '')
+
+    def test_a_checkpoint_does_not_end_one_that_is_busy_for_longer_than_its_timeout(self):
+        self.define('busy', "stream|from().groupBy('host')@silent()")
+        self.write(0, [0] * 400 + [1])
+        wait_for('the last point', lambda: self.field('busy', 'usage') == 1, 40)
+        self.assertNotIn('task failed', self.member.log.read_text())
 
     def test_a_slow_one_holds_up_no_other(self):
         self.define('slow', "stream|from().measurement('cpu')@slow()")

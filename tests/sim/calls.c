@@ -18,6 +18,8 @@ struct replica {
     int life, at;
     int64_t ends_at;
     bool is_absent, fails, hangs; /* absent: its member does not run the task */
+    bool is_cut_off, has_passed;  /* cut off: it gets no connection to the other system */
+    int passed;
     int64_t codes[CALLS];
 };
 
@@ -90,6 +92,12 @@ static void step_replica(struct world *w, struct node *n, struct replica *r)
 {
     if (r->life != n->life)
         restart(w, r, n->life);
+    if (r->step == IS_ASSIGNED && r->is_cut_off && !r->has_passed && !r->call.was_released) {
+        r->step = WAITS;
+        r->has_passed = true;
+        r->passed++;
+        kap_delivery_pass_call(n->core, &r->call, 0);
+    }
     if (r->step == IS_ASSIGNED)
         call_out(w, r);
     if (r->step == CALLS_OUT && !w->bytes && elapsed_ns(w) - KAP_S >= r->ends_at) {
@@ -103,6 +111,7 @@ static void step_replica(struct world *w, struct node *n, struct replica *r)
         r->call = (struct kap_delivery_call){ kap_str_hash(kap_strn((const char *)&name, sizeof name)), 1, MOST_NS,
                                               on_answer };
         r->step = WAITS;
+        r->has_passed = false;
         kap_delivery_begin_call(n->core, &r->call);
     }
     node_settle(n);
@@ -181,6 +190,24 @@ TEST(another_replica_calls_when_the_first_fails)
         w->replicas[i].fails = true;
         judge(w, 0, 300 * KAP_MS);
     }
+}
+
+TEST(a_leader_without_a_connection_passes_one_call_and_yields_the_next_ones)
+{
+    struct world *w = world_new(1, 3, 8);
+    struct replica *leader = &w->replicas[members_leader(w->m)];
+    leader->is_cut_off = true;
+    members_run(w->m, 5 * KAP_S);
+    assert_int_equal(leader->passed, 1);
+    judge(w, 0, 300 * KAP_MS);
+}
+
+TEST(all_replicas_get_one_result_when_none_has_a_connection)
+{
+    struct world *w = world_new(1, 3, 8);
+    for (int i = 0; i < 3; i++)
+        w->replicas[i].is_cut_off = true;
+    judge(w, 0, 300 * KAP_MS);
 }
 
 TEST(another_replica_calls_when_the_first_takes_too_long)

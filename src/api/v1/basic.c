@@ -9,7 +9,7 @@
 #include "cluster/input/order.h"
 #include "cluster/membership/cluster_api.h"
 #include "storage/disk.h"
-#include "stream/nodes/sideload.h"
+#include "cluster/input/writes.h"
 #include "tasks/task.h"
 
 #include <jansson.h>
@@ -112,8 +112,13 @@ static void set_log_level(void *ctx, struct kap_request *rq)
 
 static void reload_sideload(void *ctx, struct kap_request *rq)
 {
-    kap_sideload_reload();
-    kap_reply(rq, 204);
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    const enum kap_status st = api->order ? kap_order_reload_sideloads(api->order, &err) : KAP_OK;
+    if (st == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_error(rq, st == KAP_ETIMEOUT ? 503 : 500, "%s", err.msg);
 }
 
 /* --- /:routes: every pattern with its methods --- */

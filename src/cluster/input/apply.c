@@ -205,7 +205,9 @@ void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, con
     o->clock_ns = at->clock_ns;
     o->known_since_ns = o->known ? kap_known_since(o->known) : at->position_ns;
     kap_unlock(&o->known_lock);
-    if (run_ns)
+    if (run_ns < 0)
+        order_apply_sideloads(bytes, at);
+    else if (run_ns)
         kap_handover_change_is_due(o->handover, run_ns);
 }
 

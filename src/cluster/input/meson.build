@@ -13,6 +13,7 @@ sources += files(
     'recall.c',
     'requests.c',
     'responses.c',
+    'sideloads.c',
     'streams.c',
     'tickets.c',
     'trailers.c',

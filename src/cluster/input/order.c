@@ -355,6 +355,7 @@ enum kap_status kap_order_new(const struct kap_order_options *options, struct ka
     o->copies.by_database = kap_map_new();
     kap_random_seed(&o->random, o->process);
     TAILQ_INIT(&o->proposed);
+    kap_peers_serve(o->opts.peers, KAP__RPC__PEER_CALL__KIND__SIDELOAD, order_read_sideloads, o);
     kap_mutex_init(&o->lock, "input/order");
     kap_mutex_init(&o->known_lock, "input/order:known");
     pthread_cond_init(&o->has_items, NULL);

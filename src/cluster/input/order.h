@@ -20,6 +20,7 @@ struct kap_order_options {
     struct kap_alerts *alerts; /* has the replicated log */
     struct kap_engine *engine;
     struct kap_standby_service *standby;
+    const struct kap_services *services;
     const char *data_dir;
     struct kap_input_log *log; /* NULL: there is none */
     /* With stored responses, tasks make all missing outputs after a crash. This needs stored alerts, or they would be sent again. */

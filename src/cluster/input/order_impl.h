@@ -245,6 +245,13 @@ bool order_ask_view(struct kap_order *o, int64_t position_ns, struct order_respo
 bool order_next_entry(struct order_response *r, int64_t until_ns, int64_t *ret_position_ns, struct kap_str *ret);
 void order_response_done(struct order_response *r);
 
+/* sideloads.c; the first one is in writes.c */
+/* The entry is an ORDER_CHANGE with a negative time, which release 0.3.0 ignores. */
+void order_propose_reload(struct kap_order *o, struct kap_str failures, kap_forwarded_fn done, void *ctx);
+enum kap_status order_read_sideloads(void *order, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                     struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err);
+void order_apply_sideloads(struct kap_str bytes, const struct kap_entry_time *at);
+
 /* responses.c; on the loop */
 void order_store_responses_from(struct kap_order *o, int64_t position_ns); /* 0: no more responses come */
 void order_store_response(void *order, uint64_t key, int64_t code);

@@ -163,6 +163,19 @@ void order_propose_change(void *order, int64_t run_ns)
     kap_unlock(&o->lock);
 }
 
+void order_propose_reload(struct kap_order *o, struct kap_str failures, kap_forwarded_fn done, void *ctx)
+{
+    struct order_write *w = KAP_NEW(struct order_write);
+    w->w.patience_ns = PATIENCE_NS;
+    w->client = KAP_NEW(struct order_client);
+    *w->client = (struct order_client){ .done = done, .ctx = ctx, .left = 1 };
+    put_head(&w->bytes, ORDER_CHANGE, &(struct kap_write){ .now_ns = (int64_t)kap_random_system_seed() | INT64_MIN });
+    kap_buf_add(&w->bytes, failures);
+    kap_lock(&o->lock);
+    add_write(o, w);
+    kap_unlock(&o->lock);
+}
+
 int64_t order_read_change(struct kap_str bytes)
 {
     struct kap_write w;

@@ -15,6 +15,10 @@ typedef void (*kap_forwarded_fn)(void *ctx, enum kap_status status, const char *
 /* Whether the client has stopped waiting for its response. Called on any thread, until kap_forwarded_fn is. */
 typedef bool (*kap_has_left_fn)(void *ctx);
 
+/* Makes the sideload nodes of all members read their sources again, and waits. KAP_EIO: a source or a member has failed, and the others
+ * were reloaded. */
+enum kap_status kap_order_reload_sideloads(struct kap_order *o, struct kap_error *err);
+
 bool kap_order_has_members(struct kap_order *o); /* false: points go straight to the engine */
 /* Why the clients of that database are to use another member, as a constant; NULL: they are not. */
 const char *kap_order_get_refusal(struct kap_order *o, struct kap_str database);

@@ -262,6 +262,11 @@ static void member_problems(struct look *l, const struct kap_member_info *m)
                "member %s (%.*s) gets no gossip from this one directly, or does not answer it: is port %.*s blocked "
                "(UDP)?",
                m->id, KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->gossip_address).port));
+    if (linked && kap_rpc_net_version(c->rpc, kap_str(m->id), &version) && version.has_other_zone)
+        report(l, KAP_PROBLEM_ZONES_DIFFER, NULL, false,
+               "%.*s and %.*s have different time zones, so replicas disagree about hour() and cron(): give all "
+               "members the same TZ",
+               KAP_STR_ARG(kap_members_at(c->members, 0)->rpc_address), KAP_STR_ARG(m->rpc_address));
     if (lags)
         report(l, KAP_PROBLEM_MEMBER_DEGRADED, m, true, "member %s (%.*s) lacks %llu changes of definitions", m->id,
                KAP_STR_ARG(m->rpc_address), (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));

@@ -4,8 +4,13 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include <curl/curl.h>
+#include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
 
 static pthread_key_t handle_key;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -51,6 +56,37 @@ static struct curl_slist *header_list(const char *const *headers)
     return list;
 }
 
+static _Thread_local bool may_have_arrived; /* of the thread's present request; a connection outlives its request */
+
+static int note_connection(void *ctx, char *remote, char *local, int remote_port, int local_port)
+{
+    may_have_arrived = true;
+    return CURL_PREREQFUNC_OK;
+}
+
+/* Bytes that were not acknowledged are discarded, so that they cannot arrive after another member has repeated the request. */
+static int close_connection(void *ctx, curl_socket_t fd)
+{
+    const struct linger none = { .l_onoff = 1 };
+    struct tcp_info info;
+    socklen_t size = sizeof info;
+    int unacknowledged = 0;
+    if (ioctl(fd, SIOCOUTQ, &unacknowledged) == 0 && unacknowledged > 0 &&
+        getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_retransmits > 0) {
+        may_have_arrived = false;
+        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof none);
+    }
+    return close(fd);
+}
+
+static void watch_connection(CURL *h)
+{
+    may_have_arrived = false;
+    kap_http_limit_silence(h);
+    curl_easy_setopt(h, CURLOPT_PREREQFUNCTION, note_connection);
+    curl_easy_setopt(h, CURLOPT_CLOSESOCKETFUNCTION, close_connection);
+}
+
 void kap_http_client_request(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
     *ret = (struct kap_http_reply){ 0 };
@@ -66,6 +102,7 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     kap_http_url(h, req->url);
     kap_http_set_up(h, (struct kap_http_tls){ .skip_verify = req->skip_verify });
     kap_http_follow(h);
+    watch_connection(h);
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)KAP_MAX(timeout_ns / 1000000, 1));
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, why);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep);
@@ -79,7 +116,7 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
         if (strcmp(req->method, "POST") != 0) /* else a 303 could not make a GET of it */
             curl_easy_setopt(h, CURLOPT_CUSTOMREQUEST, req->method);
     }
-    const CURLcode code = kap_http_perform(h, NULL);
+    const CURLcode code = kap_http_perform(h, req->cancel);
     long status = 0;
     if (code == CURLE_OK)
         curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
@@ -89,5 +126,7 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
         ret->error = kap_arena_strdup(arena, kap_blocked_problem(code, why));
     curl_slist_free_all(headers);
     ret->status = (int)status;
+    ret->is_cancelled = code == CURLE_ABORTED_BY_CALLBACK;
+    ret->is_unreached = code != CURLE_OK && !ret->is_cancelled && !may_have_arrived;
     ret->body = kap_arena_str(arena, kap_buf_str(&body));
 }

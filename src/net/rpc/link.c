@@ -52,6 +52,7 @@ static void note_version(const struct conn *c)
     p->version = (struct kap_rpc_version){ .protocol = kap_rpc_common_protocol(&c->hello),
                                            .min = c->hello.version_min,
                                            .max = c->hello.version_max };
+    p->version.has_other_zone = c->hello.zone && c->hello.zone != c->net->hello.zone;
     memcpy(p->version.program, c->hello.program, sizeof p->version.program);
 }
 

@@ -4,6 +4,7 @@
 #include "base/random.h"
 #include "base/timeouts.h"
 #include "base/version.h"
+#include "base/tz.h"
 #include "net/rpc/tls.h"
 
 enum { TICK_MS = 250, BACKLOG = 128 };
@@ -204,6 +205,7 @@ enum kap_status kap_rpc_net_new(const struct kap_rpc_net_config *config, const s
     net->hello.version_min = KAP_RPC_PROTOCOL_MIN;
     net->hello.version_max = KAP_RPC_PROTOCOL_MAX;
     copy_to(net->hello.program, sizeof net->hello.program, KAP_STR(KAP_VERSION));
+    net->hello.zone = kap_tz_hash_local();
     net->hello.boot = kap_random_system_seed();
     copy_to(net->hello.member_id, sizeof net->hello.member_id, config->self);
     copy_to(net->hello.rpc_address, sizeof net->hello.rpc_address, config->advertise);

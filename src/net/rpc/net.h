@@ -69,6 +69,7 @@ struct kap_rpc_version {
     uint32_t protocol; /* the latest version that both sides support; 0: none, so there is no link */
     uint32_t min, max; /* the versions that it supports */
     char program[KAP_RPC_PROGRAM_BYTES];
+    bool has_other_zone; /* Its local time differs from that of this process in some part of the year. */
 };
 bool kap_rpc_net_version(const struct kap_rpc_net *net, struct kap_str member, struct kap_rpc_version *ret);
 /* Another address under which a member may be found; it is dialled in turn with the listed one. */

@@ -85,6 +85,7 @@ void kap_rpc_hello_put(struct kap_buf *out, const struct kap_rpc_hello *hello)
     m.version_max = hello->version_max;
     m.rpc_address = kap_pb(kap_str(hello->rpc_address));
     m.boot = hello->boot;
+    m.zone = hello->zone;
     m.one_call = hello->one_call;
     m.peer_ip = kap_pb(kap_str(hello->peer_ip));
     m.program = kap_pb(kap_str(hello->program));
@@ -120,6 +121,7 @@ enum kap_status kap_rpc_hello_get(struct kap_str body, struct kap_rpc_hello *ret
         if (m->peer_ip.len)
             memcpy(hello.peer_ip, m->peer_ip.data, m->peer_ip.len);
         get_program(m, hello.program);
+        hello.zone = m->zone;
     }
     kap__rpc__hello__free_unpacked(m, NULL);
     if (!ok)

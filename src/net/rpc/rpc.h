@@ -84,6 +84,7 @@ struct kap_rpc_hello {
     kap_uuid member_id, cluster_id;
     uint32_t version_min, version_max;   /* of the protocol */
     char program[KAP_RPC_PROGRAM_BYTES]; /* the version of its program: "0.2.0" */
+    uint64_t zone;                       /* see kap_tz_hash_local(); 0: it does not say */
     char rpc_address[256];
     char peer_ip[KAP_IP_BYTES]; /* where the sender's socket has the receiver; "": it does not say */
     uint64_t boot;              /* differs from process to process */

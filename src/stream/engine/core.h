@@ -201,10 +201,9 @@ struct kap_worker {
     _Atomic int64_t reads_until_ns;
     struct kap_task *counted; /* see kap_task.is_counted */
     _Atomic uint32_t ntasks;
-    /* outputs.c: a node waits for an answer from outside the process; its task does not change meanwhile */
-    kap_mutex paused_lock;
-    pthread_cond_t paused_changed;
-    bool paused;
+    /* For the threads that wait in kap_outputs_refresh(). */
+    kap_mutex published_lock;
+    pthread_cond_t published;
 };
 
 struct kap_waiter {

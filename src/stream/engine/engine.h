@@ -137,6 +137,8 @@ struct kap_save_sink {
     int64_t *ret_position_ns;      /* of the snapshot, see stream/engine/recovery.h; may be NULL */
     bool *ret_is_answered;         /* no query of the task was in the middle of its answer; may be NULL */
     struct kap_entry_time *ret_at; /* see kap_engine_take(); may be NULL */
+    /* KAP_ETIMEOUT if a UDF is busy. The caller must try again soon, as the UDF gets no input until it is saved. */
+    bool is_impatient;
 };
 /* KAP_ENOTFOUND: the task does not execute, or was stopped meanwhile. KAP_EIO: part() said no. */
 enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id, const struct kap_save_sink *sink,
@@ -152,10 +154,6 @@ uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id);
 struct kap_shard;
 enum kap_status kap_engine_with_task(struct kap_engine *e, struct kap_str id,
                                      void (*fn)(struct kap_shard *s, void *ctx), void *ctx, struct kap_error *err);
-
-/* A node calls this on its thread before and after it waits for another process. That process may read the outputs
- * of the worker's tasks (stream/engine/outputs.h) meanwhile. On other threads it has no effect. */
-void kap_engine_pause(bool begins);
 
 /* ---- input ---- */
 

@@ -76,7 +76,7 @@ void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_
 
 struct refresh { /* may outlive the call that sends it */
     struct kap_msg msg;
-    bool done; /* under the worker's paused_lock */
+    bool done; /* under the worker's published_lock */
     _Atomic unsigned refs;
     struct kap_str task;
     char id[];
@@ -102,24 +102,11 @@ static void publish_now(struct kap_worker *w, struct kap_msg *m)
 {
     struct refresh *r = (struct refresh *)(void *)m;
     publish_task(w, r->task);
-    kap_lock(&w->paused_lock);
+    kap_lock(&w->published_lock);
     r->done = true;
-    pthread_cond_broadcast(&w->paused_changed);
-    kap_unlock(&w->paused_lock);
+    pthread_cond_broadcast(&w->published);
+    kap_unlock(&w->published_lock);
     refresh_unref(r);
-}
-
-/* A thread that publishes for the worker holds the lock, so the worker continues after that. */
-void kap_engine_pause(bool begins)
-{
-    struct kap_worker *w = kap_worker_self();
-    if (!w)
-        return;
-    kap_lock(&w->paused_lock);
-    w->paused = begins;
-    if (begins)
-        pthread_cond_broadcast(&w->paused_changed);
-    kap_unlock(&w->paused_lock);
 }
 
 static void send_refresh(struct kap_worker *w, struct kap_str task, struct refresh **ret)
@@ -140,20 +127,16 @@ void kap_outputs_refresh(struct kap_engine *e, struct kap_str task)
         return;
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + PATIENCE_NS;
     (void)kap_engine_await_task(e, task, PATIENCE_NS);
-    kap_lock(&w->paused_lock);
-    if (!w->paused)
-        send_refresh(w, task, &r);
-    while (!w->paused && !r->done) {
+    kap_lock(&w->published_lock);
+    send_refresh(w, task, &r);
+    while (!r->done) {
         const int64_t left_ns = until_ns - kap_clock_mono(&kap_clock_system);
         if (left_ns <= 0)
             break;
-        kap_cond_wait_for(&w->paused_changed, &w->paused_lock, left_ns);
+        kap_cond_wait_for(&w->published, &w->published_lock, left_ns);
     }
-    if (w->paused && !(r && r->done))
-        publish_task(w, task);
-    kap_unlock(&w->paused_lock);
-    if (r)
-        refresh_unref(r);
+    kap_unlock(&w->published_lock);
+    refresh_unref(r);
 }
 
 void kap_outputs_unpublish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint)

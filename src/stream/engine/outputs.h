@@ -14,7 +14,7 @@ void kap_outputs_free(struct kap_outputs *o); /* NULL is fine */
 void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint, struct kap_str json,
                          bool ok);
 /* Has the nodes of a task publish what came of all that was written before. Waits for its worker, a second at most: what is shown
- * then is older. Where a node waits for an answer (kap_engine_pause) the calling thread does it. Nothing happens where the task does
+ * then is older. Nothing happens where the task does
  * not execute. */
 void kap_outputs_refresh(struct kap_engine *e, struct kap_str task);
 void kap_outputs_unpublish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint);

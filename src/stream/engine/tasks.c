@@ -789,15 +789,18 @@ static void ask_ready(struct kap_shard *s, void *ctx)
 }
 
 /* Some nodes have to fetch their state, for which they need their worker; other tasks may be saved meanwhile. */
-static enum kap_status make_ready(struct kap_engine *e, struct kap_str id, struct kap_error *err)
+static enum kap_status make_ready(struct kap_engine *e, struct kap_str id, bool is_impatient, struct kap_error *err)
 {
     int64_t pause_ns = SAVE_PART_NS;
-    for (;;) {
+    enum { IMPATIENT_TRIES = 10 }; /* a quarter of a second */
+    for (unsigned tries = 0;; tries++) {
         bool ready = false;
         (void)kap_engine_await_task(e, id, INT64_MAX);
         KAP_TRY(kap_engine_with_task(e, id, ask_ready, &ready, err));
         if (ready)
             return KAP_OK;
+        if (is_impatient && tries == IMPATIENT_TRIES)
+            return kap_fail(err, KAP_ETIMEOUT, "a node is still fetching its state");
         kap_sleep(pause_ns);
         pause_ns = KAP_MIN(pause_ns * 2, READY_PAUSE_MAX_NS);
     }
@@ -809,7 +812,7 @@ enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id,
     struct save sv = { .e = e, .sink = sink };
     enum kap_status st;
     do {
-        st = make_ready(e, id, err);
+        st = make_ready(e, id, sink->is_impatient, err);
         if (st != KAP_OK)
             break;
         kap_lock(&e->saves_lock);

@@ -703,8 +703,8 @@ static void *work(void *arg)
 static void destroy_locks(struct kap_worker *w)
 {
     pthread_cond_destroy(&w->ready);
-    pthread_cond_destroy(&w->paused_changed);
-    kap_mutex_destroy(&w->paused_lock);
+    pthread_cond_destroy(&w->published);
+    kap_mutex_destroy(&w->published_lock);
     kap_mutex_destroy(&w->lock);
 }
 
@@ -719,8 +719,8 @@ enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, uns
     kap_by_task_init(&w->by_task);
     kap_heap_init(&w->timers, timer_cmp, timer_moved);
     kap_mutex_init(&w->lock, "engine/worker");
-    kap_mutex_init(&w->paused_lock, "engine/worker:paused");
-    pthread_cond_init(&w->paused_changed, NULL);
+    kap_mutex_init(&w->published_lock, "engine/worker:published");
+    pthread_cond_init(&w->published, NULL);
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/runtime/services.h"
+#include "stream/runtime/plan.h"
 
 enum { KNOWN_IDS = 1024 }; /* maximum; a power of two */
 
@@ -65,7 +66,7 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
     ev->rule = s->compiled->rule;
     ev->replica = s->compiled->replica;
     /* A brought point has had an earlier entry on the other side of a partition, so this one does not show that its event is new. */
-    ev->is_of_entry = kap_pinned_time() != 0 && !kap_points_are_brought();
+    ev->is_of_entry = kap_pinned_time() != 0 && !kap_points_are_brought() && !kap_plan(kap_node_graph(n))->races;
     ev->batch_ns = p ? 0 : s->batch.begin.time_ns;
     ev->after_ns = ev->tells_changes ? v->after_ns : 0; /* else the previous event may have another source */
     ev->recoverable = !s->cfg->no_recoveries;

@@ -1,10 +1,14 @@
 #include "stream/nodes/autoscale.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "stream/runtime/delayed.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
+
+#define OUTDATED_NS KAP_MINUTE /* A point that has waited so long for earlier requests causes no change. */
 
 enum direction { UP, DOWN, DIRECTIONS };
 enum { INCREASES, DECREASES, COOLDOWN_DROPS };
@@ -18,6 +22,7 @@ struct scaled { /* by name */
 };
 
 struct state {
+    struct kap_delayed backlog;
     const struct kap_autoscale_config *cfg;
     struct kap_lambda *replicas;
     const struct kap_sym *name_tag, *current; /* NULL: there is none */
@@ -30,6 +35,19 @@ struct group {
     struct kap_lambda_state *replicas;
 };
 
+struct request { /* reads or sets the number of replicas */
+    struct kap_node_job job;
+    const struct kap_services *services;
+    struct kap_arena *arena;
+    struct kap_scaled what;
+    bool sets;
+    int64_t copies;
+    enum kap_status status;
+    struct kap_error err;
+};
+
+static bool continue_point(struct kap_node *n, void *state, struct kap_waiting *m);
+
 /* ---- life ---- */
 
 static void close_autoscale(struct kap_node *n, void *state)
@@ -39,6 +57,7 @@ static void close_autoscale(struct kap_node *n, void *state)
     void *scaled;
     while (s->scaled && kap_map_next(s->scaled, &i, NULL, &scaled))
         kap_free(scaled);
+    kap_delayed_done(n, &s->backlog);
     kap_map_free(s->scaled);
     kap_lambda_free(s->replicas);
     kap_tag_buf_done(&s->tags);
@@ -65,6 +84,9 @@ static enum kap_status open_autoscale(struct kap_node *n, void *state, struct ka
     s->to_kind = sym_of(c->to_kind_tag);
     s->to_name = sym_of(c->to_name_tag.n || c->what.kind.n ? c->to_name_tag : c->name_tag);
     s->scaled = kap_map_new();
+    KAP_AUTO_FREE char *destination = kap_asprintf("%s %.*s", c->what.service, KAP_STR_ARG(c->what.cluster));
+    s->backlog = (struct kap_delayed){ .finish = continue_point,
+                                       .jobs = kap_jobs_new(n, kap_str_trim(kap_str(destination))) };
     return KAP_OK;
 }
 
@@ -148,17 +170,37 @@ static bool is_cooling(const struct state *s, const struct scaled *x, enum direc
     return x->changed[to] && time_ns < x->changed_ns[to] + cooldown_ns;
 }
 
-static enum kap_status change(struct kap_node *n, const struct kap_scaled *what, struct scaled *x, int64_t copies,
-                              struct kap_error *err)
+/* ---- requests ---- */
+
+static bool send_request(struct kap_node_job *job, const _Atomic bool *cancel)
 {
-    const struct kap_services *services = kap_node_services(n);
-    kap_log(KAP_LOG_INFO, "kapacitor", "setting replicas", kap_kv_n("task", kap_node_task(n)),
-            kap_kv_s("resource", show(n, what)), kap_kv_i("old", x->copies), kap_kv_i("new", copies));
-    if (services->scale_set(services->ctx, what, copies, err) != KAP_OK)
-        return kap_wrap(err, "failed to apply scaling event: failed to set new replica count for \"%s\"",
-                        show(n, what));
-    x->copies = copies;
-    return KAP_OK;
+    struct request *r = (struct request *)(void *)job;
+    r->status = r->sets ? r->services->scale_set(r->services->ctx, &r->what, r->copies, &r->err)
+                        : r->services->scale_get(r->services->ctx, &r->what, &r->copies, &r->err);
+    return true;
+}
+
+static void free_request(struct kap_node_job *job)
+{
+    kap_arena_free(((struct request *)(void *)job)->arena);
+    kap_free(job);
+}
+
+/* `copies` NULL: it reads their number. */
+static struct kap_node_job *start_request(struct kap_node *n, struct state *s, const struct kap_scaled *what,
+                                          const int64_t *copies)
+{
+    struct request *r = KAP_NEW(struct request);
+    struct kap_arena *a = kap_arena_new_small();
+    *r = (struct request){ .job = { send_request, free_request },
+                           .services = kap_node_services(n),
+                           .arena = a,
+                           .what = { what->service, kap_arena_str(a, what->cluster), kap_arena_str(a, what->namespace),
+                                     kap_arena_str(a, what->kind), kap_arena_str(a, what->name) },
+                           .sets = copies != NULL,
+                           .copies = copies ? *copies : 0 };
+    kap_jobs_add(s->backlog.jobs, &r->job);
+    return &r->job;
 }
 
 /* ---- points ---- */
@@ -203,41 +245,77 @@ static bool is_ours(struct kap_node *n)
     return !services->leads || services->leads(services->ctx, kap_node_task(n));
 }
 
-static enum kap_status scale(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p,
-                             struct kap_error *err)
+/* Sets m->job if the point needs a request. */
+static enum kap_status scale(struct kap_node *n, struct state *s, struct kap_waiting *m, struct kap_error *err)
 {
-    const struct kap_services *services = kap_node_services(n);
+    const struct kap_point *p = m->point;
     struct kap_scaled what;
     int64_t copies = 0;
     KAP_TRY(name_it(s, p, &what, err));
     struct scaled *x = scaled_named(s, what.name);
     const bool ours = is_ours(n);
-    if (ours && !x->known && services->scale_get(services->ctx, &what, &x->copies, err) != KAP_OK)
-        return kap_wrap(err, "could not determine initial scale for \"%s\"", show(n, &what));
+    if (ours && !x->known) {
+        m->job = start_request(n, s, &what, NULL);
+        return KAP_OK;
+    }
     x->known = ours;
-    if (evaluate(n, s, g, p, x->copies, &copies, err) != KAP_OK)
+    if (evaluate(n, s, kap_node_group_state(n, p->group), p, x->copies, &copies, err) != KAP_OK)
         return kap_wrap(err, "failed to evaluate the replicas expression");
     if (!ours || copies == x->copies)
         return KAP_OK;
-    const enum direction to = copies > x->copies ? UP : DOWN;
-    if (is_cooling(s, x, to, p->time_ns)) {
+    if (is_cooling(s, x, copies > x->copies ? UP : DOWN, p->time_ns)) {
         kap_node_count(n, COOLDOWN_DROPS, 1);
         return KAP_OK;
     }
-    const int64_t before = x->copies;
-    KAP_TRY(change(n, &what, x, copies, err));
-    x->changed[to] = true;
-    x->changed_ns[to] = p->time_ns;
-    kap_node_count(n, to == UP ? INCREASES : DECREASES, 1);
-    emit(n, s, p, &what, before, copies);
+    kap_log(KAP_LOG_INFO, "kapacitor", "setting replicas", kap_kv_n("task", kap_node_task(n)),
+            kap_kv_s("resource", show(n, &what)), kap_kv_i("old", x->copies), kap_kv_i("new", copies));
+    m->job = start_request(n, s, &what, &copies);
     return KAP_OK;
+}
+
+static enum kap_status take_response(struct kap_node *n, struct state *s, const struct request *r,
+                                     struct kap_waiting *m, struct kap_error *err)
+{
+    kap_delayed_report_result(&s->backlog, r->status == KAP_OK ? NULL : r->err.msg);
+    if (r->status != KAP_OK)
+        return kap_fail(err, r->status, "%s for \"%s\": %s",
+                        r->sets ? "failed to apply scaling event: failed to set new replica count"
+                                : "could not determine initial scale",
+                        show(n, &r->what), r->err.msg);
+    struct scaled *x = scaled_named(s, r->what.name);
+    const int64_t before = x->copies;
+    x->known = true;
+    x->copies = r->copies;
+    if (!r->sets)
+        return scale(n, s, m, err);
+    const enum direction to = r->copies > before ? UP : DOWN;
+    x->changed[to] = true;
+    x->changed_ns[to] = m->point->time_ns;
+    kap_node_count(n, to == UP ? INCREASES : DECREASES, 1);
+    emit(n, s, m->point, &r->what, before, r->copies);
+    return KAP_OK;
+}
+
+static bool continue_point(struct kap_node *n, void *state, struct kap_waiting *m)
+{
+    struct kap_node_job *done = KAP_STEAL(m->job);
+    struct kap_error err;
+    enum kap_status st;
+    if (done)
+        st = take_response(n, state, (const struct request *)(const void *)done, m, &err);
+    else if (kap_clock_mono(&kap_clock_system) - m->since_ns > OUTDATED_NS)
+        st = kap_fail(&err, KAP_ETIMEOUT, "it has waited over a minute for earlier requests");
+    else
+        st = scale(n, state, m, &err);
+    if (st != KAP_OK)
+        kap_node_error(n, m->point->group, "error handling point: %s", err.msg);
+    kap_jobs_release_job(done);
+    return m->job == NULL;
 }
 
 static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    struct kap_error err;
-    if (scale(n, state, gs, p, &err) != KAP_OK)
-        kap_node_error(n, p->group, "error handling point: %s", err.msg);
+    kap_delayed_add_point(n, state, p);
 }
 
 static void no_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
@@ -322,6 +400,11 @@ const struct kap_node_run kap_autoscale_run = {
     .begin = no_begin,
     .batch_point = point,
     .end = no_end,
+    .barrier = kap_delayed_pass_barrier,
+    .delete_group = kap_delayed_delete_group,
+    .wake = kap_delayed_wake,
+    .settle = kap_delayed_settle,
+    .prepare = kap_delayed_prepare,
     .save = save,
     .load = load,
 };

@@ -1,5 +1,6 @@
 /* combine: joins a stream with itself. Of the points of one time, all combinations are tried in which each expression
  * holds for a point of its own. */
+#include "base/activity.h"
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/same_time.h"
@@ -186,6 +187,7 @@ static int64_t combinations(size_t n, size_t k, int64_t max)
 
 static bool next_combination(size_t *indices, size_t n, size_t k)
 {
+    kap_progress_made();
     size_t i = k;
     while (i > 0 && indices[i - 1] == i - 1 + n - k)
         i--;

@@ -3,6 +3,7 @@
  * squares, from a grid of starting points, as InfluxQL does it, so that forecasts agree. */
 #include <math.h>
 
+#include "base/activity.h"
 #include "base/mem.h"
 #include "base/power.h"
 #include "stream/nodes/minimize.h"
@@ -17,6 +18,9 @@ struct acc {
 #define SEASON_MAX 10000
 #define HORIZON_MAX 1000000
 #define SERIES_MAX 1000000
+/* The work for each of the 16 starting points, in steps of the series: some seconds. It is counted, so all replicas give up alike. */
+#define START_STEPS 40000000L
+#define SIMPLEX_CELLS_A_STEP 32 /* An iteration also reads the whole simplex. */
 
 enum { ALPHA, BETA, GAMMA, PHI, LEVEL, TREND, SEASONS };
 
@@ -67,6 +71,7 @@ static double squared_error(void *ctx, double *params)
 {
     const struct fit *f = ctx;
     double sum = 0;
+    kap_progress_made();
     forecast(f, params, f->forecast, f->n);
     for (size_t i = 0; i < f->n; i++) {
         if (isnan(f->y[i]))
@@ -139,24 +144,31 @@ static void guess(const struct fit *f, double *params)
         params[SEASONS + i] = isnan(y[i]) ? 0 : y[i] / params[LEVEL];
 }
 
-/* The best fit from a grid of starting points. */
-static void search(struct fit *f, double *start, size_t nparams, double *best)
+/* The best fit from a grid of starting points. False: it is too much work. */
+static bool search(struct fit *f, double *start, size_t nparams, double *best)
 {
     static const double grid[] = { 0.3, 0.7 };
     const double epsilon = 1e-4;
+    const long iterations = (START_STEPS - (long)(nparams * f->n)) /
+                            (long)(2 * f->n + nparams * nparams / SIMPLEX_CELLS_A_STEP);
+    if (iterations < KAP_MIN((long)nparams, 1000L)) /* The search could not even move each vertex once. */
+        return false;
+    long left = 0;
     double min = INFINITY, *found = KAP_ARRAY(double, nparams);
-    for (unsigned i = 0; i < 16; i++) {
+    for (unsigned i = 0; i < 16 && left >= 0; i++) {
+        left += iterations;
         start[ALPHA] = grid[i >> 3 & 1];
         start[BETA] = grid[i >> 2 & 1];
         start[GAMMA] = grid[i >> 1 & 1];
         start[PHI] = grid[i & 1];
-        const double sse = kap_minimize(squared_error, f, start, nparams, epsilon, 1, found);
+        const double sse = kap_minimize(squared_error, f, start, nparams, epsilon, 1, found, &left);
         if (i > 0 && !(sse < min))
             continue;
         min = sse;
         memcpy(best, found, nparams * sizeof *best);
     }
     kap_free(found);
+    return left >= 0;
 }
 
 static void results(const struct kap_samples *s, const struct kap_reduce_config *c, bool with_fit, const double *v,
@@ -185,9 +197,13 @@ static void forecast_all(void *acc, const struct kap_reduce_config *c, bool with
     double *start = room, *best = room + nparams, *forecasted = best + nparams;
     f.forecast = forecasted + n;
     guess(&f, start);
-    search(&f, start, nparams, best);
-    forecast(&f, best, forecasted, n);
-    results(s, c, with_fit, forecasted, f.n, n, out);
+    if (search(&f, start, nparams, best)) {
+        forecast(&f, best, forecasted, n);
+        results(s, c, with_fit, forecasted, f.n, n, out);
+    } else {
+        out->failure =
+            "the forecast is too much work: use a longer interval, so that the series and its season have fewer points";
+    }
     kap_free(room);
     kap_free(y);
 }
@@ -236,8 +252,10 @@ static enum kap_status args_with_fit(void *config, struct kap_graph_node *node, 
     return args(config, node, arena, list, nargs, err);
 }
 
-KAP_REDUCE_NODE(holt_winters, "holtWinters", KAP_EDGE_BATCH, "(field string, h int, m int, interval duration)", args,
-                "Forecasts h values with seasons of m points (0 or 1: none). The values are interval apart.");
+KAP_REDUCE_NODE(
+    holt_winters, "holtWinters", KAP_EDGE_BATCH, "(field string, h int, m int, interval duration)", args,
+    "Forecasts h values with seasons of m points (0 or 1: none). The values are interval apart. "
+    "A fit that is too much work makes the task fail. 10,000 points with seasons of 600 are always accepted.");
 KAP_REDUCE_NODE(holt_winters_with_fit, "holtWintersWithFit", KAP_EDGE_BATCH,
                 "(field string, h int, m int, interval duration)", args_with_fit,
                 "Like holtWinters, preceded by the fitted values of the past.");

@@ -1,12 +1,14 @@
+#include <stdio.h>
 #include <strings.h>
 
 #include "alerts/notify/httppost.h"
 #include "base/from_data.h"
 #include "base/mem.h"
-#include "base/stopping.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "stream/nodes/nodes.h"
-#include "stream/runtime/services.h"
+#include "stream/runtime/delayed.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/util.h"
 #include "lang/template/template.h"
 
@@ -19,10 +21,11 @@ struct config {
 };
 
 struct state {
+    struct kap_delayed backlog;
     const struct config *cfg;
     struct kap_template *url, *row; /* row NULL: the body is JSON */
     struct kap_str url_pattern;     /* what `url` was made of */
-    const char **headers;           /* "Name: value", our own last */
+    struct kap_buf headers;         /* each "Name: value" with a zero byte, our own last */
     const struct kap_sym *code;     /* NULL: the status is not kept */
     struct kap_field_buf fields;
     struct kap_arena *arena, *lasting; /* of one request; of the headers */
@@ -33,9 +36,14 @@ struct group {
     struct kap_batch batch; /* that is arriving */
 };
 
+static size_t start_request(struct kap_node *n, void *state, struct kap_waiting *m);
+static bool finish_request(struct kap_node *n, void *state, struct kap_waiting *m);
+
 static void close_post(struct kap_node *n, void *state)
 {
     struct state *s = state;
+    kap_delayed_done(n, &s->backlog);
+    kap_buf_done(&s->headers);
     kap_template_free(s->url);
     kap_template_free(s->row);
     kap_field_buf_done(&s->fields);
@@ -57,7 +65,8 @@ static void make_headers(struct state *s, const struct kap_httppost_endpoint *e)
         kap_headers_set(&all, s->lasting, KAP_STR("Content-Type"), KAP_STR("application/json"));
     for (size_t i = 0; i < s->cfg->headers.n; i++)
         kap_headers_set(&all, s->lasting, kap_sym_str(s->cfg->headers.v[i].key), s->cfg->headers.v[i].v.s);
-    s->headers = kap_headers_lines(&all, s->lasting);
+    for (const char **line = kap_headers_lines(&all, s->lasting); *line; line++)
+        kap_buf_addn(&s->headers, *line, strlen(*line) + 1);
 }
 
 /* The endpoint's template for rows, if it has one. */
@@ -89,6 +98,8 @@ static enum kap_status prepare(struct kap_node *n, struct state *s, struct kap_e
     if (kap_template_new("url", s->url_pattern, KAP_TEMPLATE_JSON, &s->url, err) != KAP_OK)
         return kap_wrap(err, "error in url templating");
     make_headers(s, e);
+    s->backlog = (struct kap_delayed){ start_request, finish_request,
+                                       kap_jobs_new(n, kap_url_find_public_address(s->url_pattern)) };
     return KAP_OK;
 }
 
@@ -143,63 +154,131 @@ static struct kap_str checked_url(const struct state *s, struct kap_str url, con
     return kap_from_data_url(url, s->url_pattern, values, n, s->arena);
 }
 
-static void request(struct kap_node *n, struct state *s, const struct kap_http_request *req, const struct kap_row *row,
-                    int64_t time_ns, struct kap_http_reply *ret)
+struct request {
+    struct kap_node_job job;
+    const struct kap_services *services;
+    struct kap_request_origin origin;
+    struct kap_str url, body, headers;
+    int64_t timeout_ns;
+    int status;
+    char *reply;  /* the beginning of the response or the error, unless the status is 2xx */
+    char texts[]; /* the strings above */
+};
+
+static const char **split_headers(struct kap_str all, struct kap_arena *arena)
 {
-    const struct kap_services *services = kap_node_services(n);
-    KAP_AUTO_BUF struct kap_buf name = { 0 };
-    if (!services->http_once) {
-        services->http(services->ctx, req, ret, s->arena);
-        return;
-    }
-    kap_buf_addf(&name, "%s %.*s %lld %llx %s", kap_node_name(n), KAP_STR_ARG(kap_node_task_run(n)), (long long)time_ns,
-                 (unsigned long long)row->tags->hash, row->name ? row->name->s : "");
-    const struct kap_request_origin origin = { kap_node_task(n), kap_buf_str(&name), s->caller };
-    services->http_once(services->ctx, &origin, req, ret, s->arena);
+    size_t n = 0;
+    for (size_t i = 0; i < all.n; i++)
+        n += all.p[i] == '\0';
+    const char **lines = KAP_ARENA_ARRAY(arena, const char *, n + 1);
+    for (size_t i = 0; i < n; i++)
+        lines[i] = i ? lines[i - 1] + strlen(lines[i - 1]) + 1 : all.p;
+    lines[n] = NULL;
+    return lines;
 }
 
-/* Posts a row; the HTTP status, 0 when there was no answer. */
-static int post(struct kap_node *n, struct state *s, struct kap_row *row, const struct kap_group *kg, int64_t time_ns)
+static bool send_request(struct kap_node_job *job, const _Atomic bool *cancel)
 {
-    KAP_AUTO_BUF struct kap_buf url = { 0 }, body = { 0 };
+    enum { REPLY_BYTES = 512 };
+    struct request *r = (struct request *)(void *)job;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_http_request req = { "POST",        r->url,          r->body, split_headers(r->headers, arena),
+                                          r->timeout_ns, .cancel = cancel };
+    struct kap_http_reply reply = { 0 };
+    if (r->services->http_once)
+        r->services->http_once(r->services->ctx, &r->origin, &req, &reply, arena);
+    else
+        r->services->http(r->services->ctx, &req, &reply, arena);
+    const struct kap_str text = reply.status ? reply.body : kap_str(reply.error ? reply.error : "no response");
+    r->status = reply.status;
+    if (reply.status / 100 != 2)
+        r->reply = kap_strndup(text.n ? text.p : "", KAP_MIN(text.n, (size_t)REPLY_BYTES));
+    return !reply.is_cancelled;
+}
+
+static void free_request(struct kap_node_job *job)
+{
+    kap_free(((struct request *)(void *)job)->reply);
+    kap_free(job);
+}
+
+/* A copy that owns its strings. */
+static struct kap_node_job *copy_request(struct request *r, size_t *ret_bytes)
+{
+    struct kap_str *const texts[] = { &r->origin.task, &r->origin.name, &r->url, &r->body, &r->headers };
+    *ret_bytes = sizeof *r;
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        *ret_bytes += texts[i]->n + 1;
+    struct request *copy = kap_calloc(1, *ret_bytes);
+    char *to = copy->texts;
+    for (size_t i = 0; i < KAP_COUNT(texts); to += texts[i++]->n + 1)
+        texts[i]->p = texts[i]->n ? memcpy(to, texts[i]->p, texts[i]->n) : to;
+    memcpy(copy, r, sizeof *r);
+    return &copy->job;
+}
+
+static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row *row, struct kap_waiting *m)
+{
+    KAP_AUTO_BUF struct kap_buf url = { 0 }, body = { 0 }, name = { 0 };
     struct kap_error err;
-    kap_arena_reset(s->arena);
     struct kap_str constant;
+    size_t bytes;
+    kap_arena_reset(s->arena);
     const bool plain = !s->row && kap_template_constant(s->url, &constant);
-    struct kap_tvalue dot = { 0 };
-    if (!plain)
-        dot = kap_t_row(s->arena, row);
+    const struct kap_tvalue dot = plain ? (struct kap_tvalue){ 0 } : kap_t_row(s->arena, row);
     if (make_body(s, row, dot, &body, &err) != KAP_OK ||
         kap_template_render(s->url, dot, s->arena, &url, &err) != KAP_OK) {
-        kap_node_error(n, kg, "failed to POST data: %s", err.msg);
+        kap_node_error(n, m->batch.begin.group, "failed to POST data: %s", err.msg);
         return 0;
     }
-    const struct kap_http_request req = {
-        .method = "POST",
+    kap_buf_addf(&name, "%s %s %lld %llx %s", kap_node_name(n), m->run->s, (long long)m->batch.begin.time_ns,
+                 (unsigned long long)row->tags->hash, row->name ? row->name->s : "");
+    struct request r = {
+        .job = { send_request, free_request },
+        .services = kap_node_services(n),
+        .origin = { kap_node_task(n), kap_buf_str(&name), s->caller },
         .url = plain ? kap_buf_str(&url) : checked_url(s, kap_buf_str(&url), row),
         .body = kap_buf_str(&body),
-        .headers = s->headers,
+        .headers = kap_buf_str(&s->headers),
         .timeout_ns = s->cfg->timeout_ns,
     };
-    struct kap_http_reply reply = { 0 };
-    request(n, s, &req, row, time_ns, &reply);
-    if (reply.status == 0)
-        kap_node_error(n, kg, "failed to POST data: %s", reply.error ? reply.error : "no response");
-    else if (reply.status / 100 != 2 && s->cfg->capture_response)
-        kap_node_error(n, kg, "POST returned non 2xx status code: %.*s (code %d)", KAP_STR_ARG(reply.body),
-                       reply.status);
-    else if (reply.status / 100 != 2)
-        kap_node_error(n, kg,
-                       "POST returned non 2xx status code: unknown error, use .captureResponse() to capture the HTTP "
-                       "response (code %d)",
-                       reply.status);
-    return reply.status;
+    m->job = copy_request(&r, &bytes);
+    kap_jobs_add(s->backlog.jobs, m->job);
+    return bytes;
 }
 
-/* A stop has cancelled the request. The other replicas get its real status, so code 0 would raise a false alert. */
-static bool is_left_to_replicas(const struct kap_node *n, const struct state *s, int code)
+/* A recovered point whose request may have been made gets no request and no status, but must not overtake the points that wait. */
+static bool is_past(const struct kap_node *n)
 {
-    return s->code && code == 0 && kap_stop_is_overdue() && kap_node_has_replicas(n);
+    return kap_node_is_replaying(n) && (n->shard->recovery != KAP_RECOVERY_MOVED || n->shard->replay.has_gap);
+}
+
+static size_t start_request(struct kap_node *n, void *state, struct kap_waiting *m)
+{
+    if (is_past(n))
+        return 0;
+    struct kap_row *row = m->point ? kap_row_from_point(m->point) : kap_row_from_batch(&m->batch);
+    const size_t bytes = queue_request(n, state, row, m);
+    kap_row_free(row);
+    return bytes;
+}
+
+/* With codeField() any status is a result that the task deals with, and no problem of the server. */
+static void report_response(struct kap_node *n, struct state *s, const struct request *r, const struct kap_group *kg)
+{
+    char status[32];
+    snprintf(status, sizeof status, "status %d", r->status);
+    if (r->status == 0) {
+        kap_node_error(n, kg, "failed to POST data: %s", r->reply);
+        kap_delayed_report_result(&s->backlog, r->reply);
+        return;
+    }
+    if (r->reply)
+        kap_node_error(n, kg, "POST returned non 2xx status code: %s (code %d)",
+                       s->cfg->capture_response ? r->reply
+                                                : "unknown error, use .captureResponse() to capture the HTTP response",
+                       r->status);
+    kap_delayed_report_result(&s->backlog, r->reply && !s->code ? status : NULL);
 }
 
 static struct kap_point with_code(struct state *s, const struct kap_point *p, int code)
@@ -209,20 +288,35 @@ static struct kap_point with_code(struct state *s, const struct kap_point *p, in
     return kap_point_with(p, &s->fields);
 }
 
+static bool finish_request(struct kap_node *n, void *state, struct kap_waiting *m)
+{
+    struct state *s = state;
+    const struct request *r = (const struct request *)(const void *)m->job;
+    const int code = r ? r->status : 0;
+    if (r)
+        report_response(n, s, r, m->batch.begin.group);
+    if (!s->code)
+        return true;
+    if (m->point) {
+        const struct kap_point q = is_past(n) ? *m->point : with_code(s, m->point, code);
+        kap_emit_point(n, &q);
+        return true;
+    }
+    kap_emit_begin(n, &m->batch.begin);
+    for (size_t i = 0; i < m->batch.n; i++) {
+        const struct kap_point q = is_past(n) ? *m->batch.points[i] : with_code(s, m->batch.points[i], code);
+        kap_emit_batch_point(n, &q);
+    }
+    kap_emit_end(n, &m->batch.begin);
+    return true;
+}
+
 static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
-    struct kap_row *row = kap_row_from_point(p);
-    const int code = post(n, s, row, p->group, p->time_ns);
-    kap_row_free(row);
-    if (is_left_to_replicas(n, s, code))
-        return;
-    if (!s->code) {
+    kap_delayed_add_point(n, &s->backlog, p);
+    if (!s->code)
         kap_emit_point(n, p);
-        return;
-    }
-    const struct kap_point q = with_code(s, p, code);
-    kap_emit_point(n, &q);
 }
 
 static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
@@ -246,20 +340,9 @@ static void end(struct kap_node *n, void *state, void *gs, const struct kap_batc
 {
     struct state *s = state;
     struct group *g = gs;
-    struct kap_row *row = kap_row_from_batch(&g->batch);
-    const int code = post(n, s, row, b->group, g->batch.begin.time_ns);
-    kap_row_free(row);
-    if (is_left_to_replicas(n, s, code)) {
-        kap_batch_clear(kap_node_groups(n), &g->batch);
-        return;
-    }
-    kap_emit_begin(n, &g->batch.begin);
-    for (size_t i = 0; i < g->batch.n; i++) {
-        const struct kap_point q = s->code ? with_code(s, g->batch.points[i], code) : *g->batch.points[i];
-        kap_emit_batch_point(n, &q);
-    }
-    kap_emit_end(n, b);
-    kap_batch_clear(kap_node_groups(n), &g->batch);
+    if (!s->code)
+        kap_emit_batch(n, &g->batch);
+    kap_delayed_add_batch(n, &s->backlog, &g->batch);
 }
 
 static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
@@ -304,7 +387,7 @@ static const struct kap_prop props[] = {
              "endpoint's section." },
     KAP_PROP_AT(STRING, struct config, code_field, "codeField", NULL,
                 "The name of an integer field that gets the HTTP status of the response, or 0 without a connection. "
-                "Without this option points are not changed."),
+                "Points then wait for their responses. Without this option they are passed on at once, unchanged."),
     KAP_PROP_AT(FLAG, struct config, capture_response, "captureResponse", NULL,
                 "Logs the beginning of the response if its status is not 2xx. Without it only the status is logged."),
     KAP_PROP_AT(
@@ -318,20 +401,27 @@ static struct kap_str response_field(const struct kap_graph_node *node)
     return ((const struct config *)node->config)->code_field;
 }
 
-static const struct kap_node_run run = {
-    .response_field = response_field,
-    .on_past = KAP_PAST_PASSES,
-    .may_repeat = true,
-    .state_size = sizeof(struct state),
-    .group_size = sizeof(struct group),
-    .open = open_post,
-    .close = close_post,
-    .group_close = group_close,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
+#define COMMON_RUN \
+    .response_field = response_field, .on_past = KAP_PAST_PASSES, .may_repeat = true, .omits_empty_state = true, \
+    .state_size = sizeof(struct state), .group_size = sizeof(struct group), .open = open_post, .close = close_post, \
+    .group_close = group_close, .point = point, .begin = begin, .batch_point = batch_point, .end = end, \
+    .wake = kap_delayed_wake, .settle = kap_delayed_settle, .prepare = kap_delayed_prepare, .save = kap_delayed_save, \
+    .load = kap_delayed_load
+
+static const struct kap_node_run run_with_code = {
+    COMMON_RUN,
+    .recovers = true,
+    .barrier = kap_delayed_pass_barrier,
+    .progress = kap_delayed_pass_progress,
+    .delete_group = kap_delayed_delete_group,
 };
+
+static const struct kap_node_run *choose_run(const struct kap_graph_node *node)
+{
+    return response_field(node).n ? &run_with_code : node->type->run;
+}
+
+static const struct kap_node_run run = { COMMON_RUN, .variant = choose_run };
 
 const struct kap_node_type kap_node_http_post = {
     .name = "httpPost",
@@ -339,7 +429,9 @@ const struct kap_node_type kap_node_http_post = {
     .shown = "HTTPPostNode",
     .doc =
         "Posts each point or batch to a URL, as JSON in the form of an InfluxDB query result or by the endpoint's row "
-        "template, and passes it on. A request that fails is logged, and is not repeated.",
+        "template, and passes it on. A request that fails is logged, and is not repeated. Requests are made one at a "
+        "time. "
+        "Up to 32 MiB of them wait as part of the task's state, and further ones are dropped and counted as errors.",
     .signature = "(url ...string)",
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,

@@ -74,6 +74,7 @@ sources += files(
     'select.c',
     'shift.c',
     'sideload.c',
+    'sideload_reload.c',
     'sideload_source.c',
     'sliding.c',
     'spread.c',

@@ -123,7 +123,7 @@ static void step(struct simplex *s)
 }
 
 double kap_minimize(kap_objective_fn fn, void *ctx, const double *start, size_t n, double epsilon, double scale,
-                    double *best)
+                    double *best, long *iterations_left)
 {
     double *room = KAP_ARRAY(double, (n + 1) * n + (n + 1) + 3 * n);
     struct simplex s = { .fn = fn, .ctx = ctx, .n = n, .v = room };
@@ -132,7 +132,7 @@ double kap_minimize(kap_objective_fn fn, void *ctx, const double *start, size_t 
     s.reflected = s.centroid + n;
     s.trial = s.reflected + n;
     init(&s, start, scale);
-    for (int i = 0; i < ITERATIONS_MAX; i++) {
+    for (int i = 0; i < ITERATIONS_MAX && --*iterations_left >= 0; i++) {
         step(&s);
         if (converged(&s, epsilon))
             break;

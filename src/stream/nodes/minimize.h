@@ -9,8 +9,9 @@
 
 typedef double (*kap_objective_fn)(void *ctx, double *x);
 
-/* Searches from start[n], writes the best vector to best[n] and returns the objective's value there. */
+/* Searches from start[n], writes the best vector to best[n] and returns the objective's value there.
+ * *iterations_left is counted down. If it is negative afterwards, the search was given up. */
 double kap_minimize(kap_objective_fn fn, void *ctx, const double *start, size_t n, double epsilon, double scale,
-                    double *best);
+                    double *best, long *iterations_left);
 
 #endif

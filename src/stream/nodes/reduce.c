@@ -270,7 +270,10 @@ static void emit(struct kap_node *n, struct kap_reduce_state *s, struct kap_redu
         return;
     }
     s->results.n = s->results.unused = 0;
-    s->r->emit(g->acc, s->cfg, &s->results);
+    if (!s->results.failure)
+        s->r->emit(g->acc, s->cfg, &s->results);
+    if (s->results.failure)
+        kap_node_fail(n, "%s", s->results.failure);
     if (s->results.unused)
         kap_node_note_dropped(n, s->results.unused,
                               "it is no further step of the series, or the series is too short or long");

@@ -39,7 +39,8 @@ struct kap_reduced {
 struct kap_results {
     struct kap_reduced *v;
     size_t n, cap;
-    size_t unused; /* points that a function of even steps has left out */
+    size_t unused;       /* points that a function of even steps has left out */
+    const char *failure; /* a constant that ends the task; NULL: none */
 };
 void kap_results_add(struct kap_results *r, struct kap_reduced v);
 

@@ -1,13 +1,12 @@
 #include "stream/nodes/sideload.h"
 
 #include <math.h>
-#include <stdatomic.h>
 
 #include "base/mem.h"
 #include "base/number.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/services.h"
-#include "stream/nodes/sideload_source.h"
+#include "stream/nodes/sideload_reload.h"
 #include "stream/runtime/util.h"
 #include "lang/template/template.h"
 
@@ -19,20 +18,13 @@ struct config {
 
 struct state {
     const struct config *cfg;
-    struct kap_sideload_source *source;
-    unsigned generation;
+    struct kap_sideload_user *user;
+    const struct kap_sideload_source *source; /* of one point */
     struct kap_template **order;
     struct kap_str *paths; /* of one point */
     struct kap_field_buf fields;
     struct kap_tag_buf tags;
 };
-
-static atomic_uint generation;
-
-void kap_sideload_reload(void)
-{
-    atomic_fetch_add(&generation, 1);
-}
 
 static void close_sideload(struct kap_node *n, void *state)
 {
@@ -41,14 +33,16 @@ static void close_sideload(struct kap_node *n, void *state)
         kap_template_free(s->order[i]);
     kap_free(s->order);
     kap_free(s->paths);
-    kap_sideload_source_free(s->source);
+    kap_sideload_remove_user(s->user);
     kap_field_buf_done(&s->fields);
     kap_tag_buf_done(&s->tags);
 }
 
 static enum kap_status prepare(struct kap_node *n, struct state *s, struct kap_error *err)
 {
-    KAP_TRY(kap_sideload_source_new(kap_node_services(n), s->cfg->source, &s->source, err));
+    struct kap_sideload_source *source;
+    KAP_TRY(kap_sideload_source_new(kap_node_services(n), s->cfg->source, &source, err));
+    s->user = kap_sideload_add_user(source);
     for (size_t i = 0; i < s->cfg->order.n; i++)
         KAP_TRY(kap_template_new("order", s->cfg->order.v[i], KAP_TEMPLATE_TEXT, &s->order[i], err));
     return KAP_OK;
@@ -58,24 +52,12 @@ static enum kap_status open_sideload(struct kap_node *n, void *state, struct kap
 {
     struct state *s = state;
     s->cfg = kap_node_config(n);
-    s->generation = atomic_load(&generation);
     s->order = KAP_ARRAY(struct kap_template *, s->cfg->order.n + 1);
     s->paths = KAP_ARRAY(struct kap_str, s->cfg->order.n + 1);
     const enum kap_status status = prepare(n, s, err);
     if (status != KAP_OK)
         close_sideload(n, state);
     return status;
-}
-
-static void reload(struct kap_node *n, struct state *s)
-{
-    const unsigned now = atomic_load_explicit(&generation, memory_order_relaxed);
-    struct kap_error err;
-    if (now == s->generation)
-        return;
-    s->generation = now;
-    if (kap_sideload_source_load(s->source, &err) != KAP_OK) /* the old values stay */
-        kap_node_error(n, NULL, "failed to reload: %s", err.msg);
 }
 
 static enum kap_status find_paths(struct kap_node *n, struct state *s, const struct kap_point *p, struct kap_error *err)
@@ -154,7 +136,7 @@ static struct kap_point loaded(struct kap_node *n, struct state *s, const struct
 {
     struct kap_error err;
     struct kap_point q = *p;
-    reload(n, s);
+    s->source = kap_sideload_get_values(s->user, n);
     kap_tags_ref(q.tags);
     if (find_paths(n, s, p, &err) != KAP_OK) {
         kap_node_error(n, p->group, "failed to evaluate order template: %s", err.msg);
@@ -224,8 +206,10 @@ static const struct kap_prop props[] = {
       .offset = offsetof(struct config, source),
       .path_prefix = "file://",
       .doc = "The source of the values: file:// and the absolute path of a folder with YAML or JSON files, a URL "
-             "that returns JSON, or the name of a [[httppost]] endpoint. Required. Files and responses are read once, "
-             "and again after POST /kapacitor/v1/sideload/reload." },
+             "that returns JSON, or the name of a [[httppost]] endpoint. Required. Files and responses are read when "
+             "the task starts, "
+             "and again at POST /kapacitor/v1/sideload/reload or SIGHUP to any member. A source that one member cannot "
+             "read then keeps its values on all." },
     KAP_PROP_AT(
         STRINGS, struct config, order, "order", NULL,
         "Paths below the source, each a template with the point's tags ('host/{{ .host }}.yml'), the most specific one "

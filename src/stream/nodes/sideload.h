@@ -6,7 +6,4 @@
 
 extern const struct kap_node_type kap_node_sideload;
 
-/* All sideload nodes read their sources again before their next point (POST /sideload/reload). Threads: all. */
-void kap_sideload_reload(void);
-
 #endif

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <dirent.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -31,8 +32,10 @@ struct values { /* one complete load */
 };
 
 struct kap_sideload_source {
-    const struct kap_services *services;
-    char *dir; /* file sources; else NULL */
+    _Atomic unsigned refs;
+    __typeof__(((struct kap_services *)0)->http) http; /* with which it was read; a test has its own */
+    uint64_t key;                                      /* little-endian */
+    char *dir;                                         /* file sources; else NULL */
     char *url;
     char *authorization; /* a header line; NULL: none */
     struct values values;
@@ -244,17 +247,16 @@ static enum kap_status put_response(struct values *v, json_t *doc, const json_t 
     return other && !kap_map_len(v->files) ? kap_fail(err, KAP_EINVAL, "\"%s\" is not an object", other) : KAP_OK;
 }
 
-static enum kap_status load_url(const struct kap_sideload_source *s, struct values *v, struct kap_error *err)
+static enum kap_status load_url(const struct kap_sideload_source *s, void *ctx, struct values *v, struct kap_error *err)
 {
     const char *const headers[] = { s->authorization, NULL };
     const struct kap_http_request req = { .method = "GET", .url = kap_str(s->url), .headers = headers };
     struct kap_http_reply reply = { 0 };
-    s->services->http(s->services->ctx, &req, &reply, v->arena);
+    s->http(ctx, &req, &reply, v->arena);
     if (reply.status == 0)
-        return kap_fail(err, KAP_EIO, "Error fetching sideload data from %s :: %s", s->url,
-                        reply.error ? reply.error : "no response");
+        return kap_fail(err, KAP_EIO, "%s", reply.error ? reply.error : "no response");
     if (reply.status / 100 != 2)
-        return kap_fail(err, KAP_EIO, "Error fetching sideload data from %s :: status %d", s->url, reply.status);
+        return kap_fail(err, KAP_EIO, "status %d", reply.status);
     json_t *doc = NULL, *texts = NULL;
     enum kap_status status = read_trees(reply.body, false, &doc, &texts, err);
     if (status == KAP_OK)
@@ -262,27 +264,25 @@ static enum kap_status load_url(const struct kap_sideload_source *s, struct valu
     json_decref(doc);
     json_decref(texts);
     if (status != KAP_OK)
-        return kap_wrap(err, "Error fetching sideload data from %s :: failed to unmarshal json values in response body",
-                        s->url);
+        return kap_wrap(err, "failed to unmarshal json values in response body");
     return KAP_OK;
 }
 
-enum kap_status kap_sideload_source_load(struct kap_sideload_source *s, struct kap_error *err)
+static enum kap_status load_values(struct kap_sideload_source *s, const struct kap_services *services,
+                                   const struct kap_map *previous, struct kap_error *err)
 {
-    struct values v = values_new();
-    v.previous = s->values.files;
-    const enum kap_status status = s->dir ? load_files(s, &v, err) : load_url(s, &v, err);
-    if (status != KAP_OK) {
-        values_done(&v);
-        return status;
-    }
-    values_done(&s->values);
-    v.previous = NULL;
-    s->values = v;
-    return KAP_OK;
+    s->http = services->http;
+    s->key = htole64(kap_str_hash(kap_str(s->dir ? s->dir : s->url)) ^ kap_str_hash(kap_str(s->authorization)));
+    s->values = values_new();
+    s->values.previous = previous;
+    const enum kap_status status = s->dir ? load_files(s, &s->values, err)
+                                          : load_url(s, services->ctx, &s->values, err);
+    s->values.previous = NULL;
+    return status;
 }
 
-static enum kap_status locate(struct kap_sideload_source *s, struct kap_str source, struct kap_error *err)
+static enum kap_status locate(struct kap_sideload_source *s, const struct kap_services *services, struct kap_str source,
+                              struct kap_error *err)
 {
     const struct kap_url url = kap_url_split(source);
     if (kap_str_is(url.scheme, "file")) {
@@ -299,7 +299,7 @@ static enum kap_status locate(struct kap_sideload_source *s, struct kap_str sour
     if (url.has_scheme)
         return kap_fail(err, KAP_EINVAL, "unsupported source scheme \"%.*s\", must be 'file', 'http', or 'https'",
                         KAP_STR_ARG(url.scheme));
-    const struct kap_httppost_endpoint *e = s->services->httppost_endpoint(s->services->ctx, source);
+    const struct kap_httppost_endpoint *e = services->httppost_endpoint(services->ctx, source);
     if (!e)
         return kap_fail(err, KAP_EINVAL, "Specified endpoint does not exist: %.*s", KAP_STR_ARG(source));
     s->url = kap_strndup(e->url.p, e->url.n);
@@ -314,20 +314,62 @@ enum kap_status kap_sideload_source_new(const struct kap_services *services, str
                                         struct kap_sideload_source **ret, struct kap_error *err)
 {
     struct kap_sideload_source *s = KAP_NEW(struct kap_sideload_source);
-    s->services = services;
-    enum kap_status status = locate(s, source, err);
+    s->refs = 1;
+    enum kap_status status = locate(s, services, source, err);
     if (status == KAP_OK)
-        status = kap_sideload_source_load(s, err);
+        status = load_values(s, services, NULL, err);
+    if (status != KAP_OK && s->url) {
+        KAP_AUTO_FREE char *cause = kap_strdup(err->msg);
+        (void)kap_fail(err, status, "Error fetching sideload data from %s :: %s", s->url, cause);
+    }
     if (status == KAP_OK)
         *ret = s;
     else
-        kap_sideload_source_free(s);
+        kap_sideload_source_unref(s);
     return status;
 }
 
-void kap_sideload_source_free(struct kap_sideload_source *s)
+enum kap_status kap_sideload_source_read_again(const struct kap_sideload_source *old,
+                                               const struct kap_services *services, struct kap_sideload_source **ret,
+                                               struct kap_error *err)
 {
-    if (!s)
+    struct kap_sideload_source *s = KAP_NEW(struct kap_sideload_source);
+    s->refs = 1;
+    s->dir = old->dir ? kap_strdup(old->dir) : NULL;
+    s->url = old->url ? kap_strdup(old->url) : NULL;
+    s->authorization = old->authorization ? kap_strdup(old->authorization) : NULL;
+    const enum kap_status status = load_values(s, services, old->values.files, err);
+    if (status == KAP_OK)
+        *ret = s;
+    else
+        kap_sideload_source_unref(s);
+    return status;
+}
+
+bool kap_sideload_source_uses_services(const struct kap_sideload_source *s, const struct kap_services *services)
+{
+    return s->http == services->http;
+}
+
+struct kap_str kap_sideload_source_get_key(const struct kap_sideload_source *s)
+{
+    return kap_strn((const char *)&s->key, sizeof s->key);
+}
+
+struct kap_str kap_sideload_source_get_name(const struct kap_sideload_source *s)
+{
+    return s->dir ? kap_str(s->dir) : kap_url_find_public_address(kap_str(s->url));
+}
+
+struct kap_sideload_source *kap_sideload_source_ref(struct kap_sideload_source *s)
+{
+    s->refs++;
+    return s;
+}
+
+void kap_sideload_source_unref(struct kap_sideload_source *s)
+{
+    if (!s || --s->refs)
         return;
     values_done(&s->values);
     kap_free(s->dir);

@@ -1,9 +1,12 @@
 #include "stream/nodes/udf.h"
 
+#include "base/data/binary.h"
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
-#include "stream/runtime/node.h"
+#include "stream/runtime/agreed.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/udf/info.h"
 
@@ -12,7 +15,12 @@
 /* What may wait for one use of a UDF; more is left out. */
 #define QUEUE_BYTES ((size_t)16 << 20)
 /* What comes out is worked off in parts: other tasks run on the same worker. */
-enum { FRAMES_AT_ONCE = 512, SNAPSHOT_VERSION = 1 };
+enum { FRAMES_AT_ONCE = 512 };
+enum { MARK_FRAMES = 32 }; /* With the usual timeout a function that emits nothing may need 0.3 s for a point. */
+enum { UNAGREED_BYTES = 4 << 20 }; /* While so many outputs wait for the other replicas, the UDF is not read from. */
+enum { SNAPSHOT_WITHOUT_REPLICAS = 1, SNAPSHOT_VERSION = 2 };
+/* The stop of a task waits so long for the UDF to process its input. Changes of other tasks wait for the stop. */
+#define STOP_NS (15 * KAP_S)
 enum { SNAPSHOTS_TRIED = 2 }; /* of a function that ends without an error when it is asked for one */
 
 enum { POINTS_DROPPED };
@@ -64,6 +72,10 @@ struct state {
     int64_t charged;
     struct kap_arena *arena; /* of one message */
     bool emitted;
+    size_t unmarked; /* frames since the latest KAP_UDF_MARK */
+    struct kap_agreed *agreed;
+    bool only_drains;    /* SNAPSHOTTING ends with the keepalive, as the function has no snapshots */
+    int64_t gives_up_ns; /* see STOP_NS; 0: the task is not being stopped */
 };
 
 static struct function *function_of(const struct kap_node *n)
@@ -74,7 +86,7 @@ static struct function *function_of(const struct kap_node *n)
 static void charge(struct kap_node *n, struct state *s)
 {
     const int64_t held = (int64_t)(kap_udf_session_waiting(s->session) + s->held.cap + s->in.cap + s->batch.cap +
-                                   s->snapshot.cap);
+                                   s->snapshot.cap + kap_agreed_count_bytes(s->agreed));
     if (held == s->charged)
         return;
     kap_node_charge(n, held - s->charged);
@@ -128,10 +140,13 @@ static void start(struct kap_node *n, struct state *s)
     init_udf(n, s);
 }
 
+static void emit_agreed(struct kap_node *n, void *state, struct kap_str output);
+
 static enum kap_status open_udf(struct kap_node *n, void *state, struct kap_error *err)
 {
     struct state *s = state;
     s->arena = kap_arena_new_small();
+    s->agreed = kap_agreed_new(n, emit_agreed);
     start(n, s);
     return KAP_OK;
 }
@@ -141,6 +156,7 @@ static void close_udf(struct kap_node *n, void *state)
     struct state *s = state;
     kap_udf_session_free(s->session);
     kap_buf_done(&s->snapshot);
+    kap_agreed_free(s->agreed);
     kap_buf_done(&s->frame);
     kap_buf_done(&s->held);
     kap_buf_done(&s->in);
@@ -175,14 +191,19 @@ static void emit_point(struct kap_node *n, const struct kap_udf_message *m)
     kap_tags_unref(p.tags);
 }
 
-static void emit_batch_points(struct kap_node *n, struct state *s, const struct kap_batch_begin *b)
+struct batch { /* what has come before the end of a batch */
+    struct kap_str frames;
+    uint32_t points;
+    bool by_name;
+};
+
+static void emit_batch_points(struct kap_node *n, struct state *s, struct kap_str left, const struct kap_batch_begin *b)
 {
-    struct kap_str left = kap_buf_str(&s->batch);
     size_t bytes = 0;
-    while (left.n && kap_udf_frame(left, &bytes, NULL) == KAP_OK) {
+    while (left.n && kap_udf_frame(left, &bytes, NULL) == KAP_OK && bytes) {
         struct kap_udf_message m;
         kap_arena_reset(s->arena);
-        if (kap_udf_read(kap_strn(left.p, bytes), s->arena, &m, NULL) == KAP_OK) { /* it was read once before */
+        if (kap_udf_read(kap_strn(left.p, bytes), s->arena, &m, NULL) == KAP_OK && m.kind == KAP_UDF_POINT) {
             struct kap_point p = m.point;
             p.db = p.rp = kap_sym_empty;
             p.name = b->name;
@@ -196,10 +217,11 @@ static void emit_batch_points(struct kap_node *n, struct state *s, const struct 
 }
 
 /* The time of a batch comes with its end, and is needed at its beginning. */
-static void emit_batch(struct kap_node *n, struct state *s, const struct kap_udf_message *end)
+static void emit_batch(struct kap_node *n, struct state *s, const struct batch *batch,
+                       const struct kap_udf_message *end)
 {
     const struct kap_tags *tags = kap_tags_new(end->tags, end->ntags);
-    struct kap_dims dims = { .by_name = s->batch_by_name, .n = tags->n };
+    struct kap_dims dims = { .by_name = batch->by_name, .n = tags->n };
     dims.names = KAP_ARRAY(const struct kap_sym *, tags->n + 1);
     for (uint32_t i = 0; i < tags->n; i++)
         dims.names[i] = tags->v[i].key;
@@ -207,14 +229,71 @@ static void emit_batch(struct kap_node *n, struct state *s, const struct kap_udf
         .time_ns = end->point.time_ns,
         .name = end->point.name,
         .group = kap_groups_get(kap_node_groups(n), &dims, end->point.name, tags),
-        .size_hint = s->in_batch,
+        .size_hint = batch->points,
     };
     kap_emit_begin(n, &b);
-    emit_batch_points(n, s, &b);
+    emit_batch_points(n, s, batch->frames, &b);
     kap_emit_end(n, &b);
     kap_group_unref(kap_node_groups(n), b.group);
     kap_free((void *)dims.names);
     kap_tags_unref(tags);
+}
+
+static void emit_output(struct kap_node *n, struct state *s, const struct batch *batch,
+                        const struct kap_udf_message *last)
+{
+    const bool batches = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
+    if (batches && last->kind == KAP_UDF_END)
+        emit_batch(n, s, batch, last);
+    else if (!batches && last->kind == KAP_UDF_POINT)
+        emit_point(n, last);
+}
+
+static void emit_agreed(struct kap_node *n, void *state, struct kap_str output)
+{
+    struct state *s = state;
+    struct kap_reader r = { .in = output };
+    struct kap_udf_message last;
+    struct batch batch = { .by_name = kap_get_byte(&r, "flag") != 0 };
+    size_t bytes = 0;
+    batch.points = (uint32_t)kap_get_count(&r, "points");
+    batch.frames = kap_get_bytes(&r, "batch");
+    kap_arena_reset(s->arena);
+    if (kap_udf_frame(r.in, &bytes, NULL) == KAP_OK && bytes &&
+        kap_udf_read(kap_strn(r.in.p, bytes), s->arena, &last, NULL) == KAP_OK)
+        emit_output(n, s, &batch, &last);
+    else
+        kap_node_error(n, NULL, "an output of another replica cannot be read");
+}
+
+/* It does not depend on the order of the tags. */
+static uint64_t hash_group(const struct kap_udf_message *m)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; i < m->ntags; i++) {
+        bool groups = m->kind == KAP_UDF_END;
+        for (uint32_t k = 0; !groups && k < m->dims.n; k++)
+            groups = m->dims.names[k] == m->tags[i].key;
+        if (groups)
+            hash += kap_str_hash(m->tags[i].val) * (kap_str_hash(kap_sym_str(m->tags[i].key)) | 1);
+    }
+    return hash;
+}
+
+/* For a point of a stream, or the end of a batch. */
+static void take_output(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *last)
+{
+    const struct batch batch = { kap_buf_str(&s->batch), s->in_batch, s->batch_by_name };
+    if (kap_agreed_pass_output(s->agreed)) {
+        emit_output(n, s, &batch, last);
+    } else {
+        KAP_AUTO_BUF struct kap_buf output = { 0 };
+        kap_buf_addc(&output, (char)batch.by_name);
+        kap_add_u64(&output, batch.points);
+        kap_add_str(&output, batch.frames);
+        kap_buf_add(&output, frame);
+        kap_agreed_add_output(s->agreed, hash_group(last), kap_buf_str(&output));
+    }
     kap_buf_reset(&s->batch);
     s->batch_open = false;
     s->in_batch = 0;
@@ -225,7 +304,7 @@ static void take_data(struct kap_node *n, struct state *s, struct kap_str frame,
     const bool batches = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
     s->emitted = true;
     if (!batches && m->kind == KAP_UDF_POINT) {
-        emit_point(n, m);
+        take_output(n, s, frame, m);
     } else if (!batches) {
         over(n, s, "it provides a stream and has sent a batch", KAP_STR(""));
     } else if (m->kind == KAP_UDF_BEGIN) {
@@ -239,7 +318,7 @@ static void take_data(struct kap_node *n, struct state *s, struct kap_str frame,
         kap_buf_add(&s->batch, frame);
         s->in_batch++;
     } else {
-        emit_batch(n, s, m);
+        take_output(n, s, frame, m);
     }
 }
 
@@ -310,6 +389,8 @@ static void take_message(struct kap_node *n, struct state *s, struct kap_str fra
     case KAP_UDF_KEEPALIVE:
         if (m->time == s->asked) /* the session sends keepalives of its own as well */
             s->answer = m->time;
+        if (s->only_drains && works_on_snapshot(s))
+            s->phase = SNAPSHOT_THERE;
         break;
     case KAP_UDF_ERROR:
         if (works_on_snapshot(s))
@@ -381,10 +462,31 @@ static bool wake(struct kap_node *n, void *state)
 {
     struct state *s = state;
     s->emitted = false;
-    if (!listen(n, s, FRAMES_AT_ONCE))
+    const bool is_full = kap_agreed_count_bytes(s->agreed) >= UNAGREED_BYTES;
+    const bool has_more = !is_full && !listen(n, s, FRAMES_AT_ONCE);
+    s->emitted |= kap_agreed_emit_outputs(s->agreed);
+    if (has_more || (is_full && kap_agreed_count_bytes(s->agreed) < UNAGREED_BYTES))
         kap_node_wake(n);
     charge(n, s);
     return s->emitted;
+}
+
+/* No other task needs the thread. A snapshot may take the function's whole timeout. */
+static void await_output(struct kap_node *n, struct state *s)
+{
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    const bool is_limited = n->shard->is_live && !works_on_snapshot(s);
+    if (!s->gives_up_ns)
+        s->gives_up_ns = now_ns + STOP_NS;
+    if (is_limited && now_ns >= s->gives_up_ns) {
+        kap_node_error(n, NULL, "the task stops, and the UDF has not processed its input in time");
+        over(n, s, "it has not processed its input in time", KAP_STR(""));
+        return;
+    }
+    if (s->done == s->in.n)
+        kap_udf_session_wait(s->session, is_limited ? s->gives_up_ns - now_ns : INT64_MAX);
+    (void)listen(n, s, SIZE_MAX);
+    kap_agreed_settle_outputs(s->agreed);
 }
 
 /* ---- what goes into it ---- */
@@ -407,14 +509,18 @@ static void settle(struct kap_node *n, struct state *s)
     else
         kap_buf_add(&s->held, kap_buf_str(&s->frame));
     kap_buf_reset(&s->frame);
-    while (s->phase != OVER && s->answer != s->asked) {
-        kap_udf_session_wait(s->session);
-        (void)listen(n, s, SIZE_MAX);
-    }
+    while (s->phase != OVER && s->answer != s->asked)
+        await_output(n, s);
 }
 
 static void send_frame(struct kap_node *n, struct state *s, bool complete)
 {
+    if (complete) /* The beginning of a batch has no time. */
+        kap_agreed_note_input(s->agreed, kap_buf_str(&s->frame));
+    if (++s->unmarked >= MARK_FRAMES && complete && !kap_node_alone(n)) {
+        kap_udf_write_keepalive(&s->frame, KAP_UDF_MARK);
+        s->unmarked = 0;
+    }
     if (s->phase == FLOWING)
         kap_udf_session_send(s->session, kap_buf_str(&s->frame), KAP_UDF_NONE);
     else if (s->phase != OVER)
@@ -432,6 +538,10 @@ static bool has_room(struct kap_node *n, struct state *s, const struct kap_group
         return true;
     kap_node_error(n, g, "the UDF is slower than its input: %zu MiB wait for it, what comes now is left out",
                    QUEUE_BYTES >> 20);
+    kap_agreed_note_loss(s->agreed);
+    kap_problem_raise(KAP_PROBLEM_QUEUE_OVERFLOWS, kap_node_task(n),
+                      "task %.*s drops points: the UDF of %s is slower than its input", KAP_STR_ARG(kap_node_task(n)),
+                      kap_node_name(n));
     return false;
 }
 
@@ -504,15 +614,15 @@ static bool delete_group(struct kap_node *n, void *state, void *gs, struct kap_g
 /* False: there is no function that could have results. */
 static bool wait_for_start(struct kap_node *n, struct state *s)
 {
-    while ((s->phase == STARTING || s->phase == RESTORING) && !kap_udf_session_unreachable(s->session)) {
-        kap_udf_session_wait(s->session);
-        (void)listen(n, s, SIZE_MAX);
-    }
+    while ((s->phase == STARTING || s->phase == RESTORING) && !kap_udf_session_unreachable(s->session))
+        await_output(n, s);
     return s->phase == FLOWING;
 }
 
 static void wait_for_results(struct kap_node *n, void *state)
 {
+    if (((struct state *)state)->phase == SNAPSHOT_THERE)
+        flow(state);
     if (wait_for_start(n, state))
         settle(n, state);
 }
@@ -524,10 +634,8 @@ static void finish(struct kap_node *n, void *state, int in)
     if (!wait_for_start(n, s))
         return;
     kap_udf_session_finish(s->session);
-    while (s->phase != OVER) {
-        kap_udf_session_wait(s->session);
-        (void)listen(n, s, SIZE_MAX);
-    }
+    while (s->phase != OVER)
+        await_output(n, s);
 }
 
 /* ---- its state ---- */
@@ -537,29 +645,33 @@ static void finish(struct kap_node *n, void *state, int in)
 static bool prepare(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    if (s->phase == FLOWING && atomic_load(&function_of(n)->failed_snapshots) < SNAPSHOTS_TRIED) {
+    const bool has_snapshots = atomic_load(&function_of(n)->failed_snapshots) < SNAPSHOTS_TRIED;
+    if (s->phase == FLOWING && (has_snapshots || kap_node_has_replicas(n))) {
         write_keepalive(s);
-        kap_udf_write_snapshot(&s->frame);
+        if (has_snapshots)
+            kap_udf_write_snapshot(&s->frame);
+        s->only_drains = !has_snapshots;
         s->phase = SNAPSHOTTING;
-        ask(s, KAP_UDF_SNAPSHOT);
+        ask(s, has_snapshots ? KAP_UDF_SNAPSHOT : KAP_UDF_NONE);
     }
-    while (s->phase == SNAPSHOTTING && kap_node_alone(n)) {
-        kap_udf_session_wait(s->session);
-        (void)listen(n, s, SIZE_MAX);
-    }
+    while (s->phase == SNAPSHOTTING && kap_node_alone(n))
+        await_output(n, s);
     return s->phase != SNAPSHOTTING;
 }
 
 static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     struct state *s = state;
-    if (s->snapshot.n || s->held.n || s->batch_open) {
-        struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
+    const bool agrees = kap_agreed_has_state(s->agreed);
+    if (agrees || s->snapshot.n || s->held.n || s->batch_open) {
+        struct kap_snap w = kap_snap_writer(out, agrees ? SNAPSHOT_VERSION : SNAPSHOT_WITHOUT_REPLICAS);
         kap_snap_bytes(&w, kap_buf_str(&s->snapshot));
         kap_snap_bytes(&w, kap_buf_str(&s->held));
         kap_snap_byte(&w, (uint8_t)(s->batch_open | s->batch_by_name << 1));
         kap_snap_u64(&w, s->in_batch);
         kap_snap_bytes(&w, kap_buf_str(&s->batch));
+        if (agrees)
+            kap_agreed_save(s->agreed, &w);
     }
     if (s->phase != SNAPSHOT_THERE)
         return;
@@ -572,7 +684,7 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
 {
     struct state *s = state;
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader(&r, data, SNAPSHOT_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, SNAPSHOT_WITHOUT_REPLICAS, SNAPSHOT_VERSION, err));
     kap_buf_add(&s->snapshot, kap_snap_get_bytes(&r));
     kap_buf_add(&s->held, kap_snap_get_bytes(&r));
     const uint8_t batch = kap_snap_get_byte(&r);
@@ -580,6 +692,8 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     s->batch_by_name = batch >> 1 & 1;
     s->in_batch = (uint32_t)kap_snap_get_u64(&r);
     kap_buf_add(&s->batch, kap_snap_get_bytes(&r));
+    if (r.version == SNAPSHOT_VERSION)
+        kap_agreed_load(s->agreed, &r);
     return kap_snap_end(&r, err);
 }
 

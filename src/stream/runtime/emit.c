@@ -173,6 +173,7 @@ void kap_node_deliver(struct kap_node *to, const struct kap_point *p, int in)
 
 void kap_emit_point(struct kap_node *n, const struct kap_point *p)
 {
+    kap_progress_made(); /* One message may release any number of points. */
     if (n->capture && n->capture->point)
         n->capture->point(n->capture->ctx, p);
     if (n->watch)
@@ -195,6 +196,7 @@ void kap_emit_begin(struct kap_node *n, const struct kap_batch_begin *b)
 
 void kap_emit_batch_point(struct kap_node *n, const struct kap_point *p)
 {
+    kap_progress_made();
     if (n->capture && n->capture->batch_point)
         n->capture->batch_point(n->capture->ctx, p);
     if (n->watch)
@@ -205,6 +207,7 @@ void kap_emit_batch_point(struct kap_node *n, const struct kap_point *p)
 
 void kap_emit_end(struct kap_node *n, const struct kap_batch_begin *b)
 {
+    kap_progress_made();
     if (n->capture && n->capture->end)
         n->capture->end(n->capture->ctx, b);
     for (size_t i = 0; i < n->nout; i++) {
@@ -274,14 +277,17 @@ static void deliver_ring(struct kap_out *out, const struct kap_batch_begin *b, c
 {
     struct kap_node *n = out->to;
     bool done = false;
+    kap_progress_made();
     DELIVER(n, out->in, b->group, NULL, b, ring, done = n->run->batch_ring(n, n->state, gs, b, ring, out->in));
     kap_counter_add(&out->count, 1);
     if (done)
         return;
     struct kap_point p = ring_point(b);
     deliver_begin(n, b, out->in);
-    for (struct kap_ring_iter it = kap_ring_begin(ring); kap_ring_next(ring, &it, scratch, &p);)
+    for (struct kap_ring_iter it = kap_ring_begin(ring); kap_ring_next(ring, &it, scratch, &p);) {
         deliver_batch_point(n, &p, out->in);
+        kap_progress_made();
+    }
     deliver_end(n, b, out->in);
 }
 

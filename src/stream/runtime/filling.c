@@ -137,6 +137,7 @@ static void close_node(struct kap_node *n, struct closed *ret)
                                       .progress = stops ? kap_stop_progress : NULL,
                                       .emitted = ignore_count,
                                       .lost_past = own->lost_past,
+                                      .omits_empty_state = own->omits_empty_state,
                                       .save = own->save ? pass_state : NULL,
                                       .load = own->load ? keep_state : NULL };
     n->run = &ret->run;
@@ -188,6 +189,7 @@ static void close_services(struct kap_services *s)
     s->unpublish = none->unpublish;
     s->loopback = none->loopback;
     s->http_once = NULL;
+    s->run_once = NULL;
     s->influxdb_write = none->influxdb_write;
     s->influxdb_create = none->influxdb_create;
     s->scale_check = none->scale_check;

@@ -1,7 +1,10 @@
 sources += files(
+    'agreed.c',
     'columns.c',
+    'delayed.c',
     'emit.c',
     'filling.c',
+    'jobs.c',
     'lanes.c',
     'node.c',
     'other_fields.c',

@@ -484,6 +484,7 @@ bool kap_node_alone(const struct kap_node *n)
 void kap_shard_attach(struct kap_shard *s, void (*call_in)(void *ctx), void *ctx)
 {
     kap_lock(&s->outside);
+    s->is_live = true;
     s->call_in = call_in;
     s->call_in_ctx = ctx;
     if (call_in && s->called_in)

@@ -209,7 +209,8 @@ struct kap_node_run {
     void (*learn)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
     /* Before the first live message, for a node that depends on the state of those above it. May be NULL. */
     void (*lost_past)(struct kap_node *n, void *state, const struct kap_lost_past *lost);
-    bool moves_times; /* messages leave with other times than they had */
+    bool omits_empty_state; /* Snapshots name it only if it has node-wide state, as release 0.3.0 would refuse them. */
+    bool moves_times;       /* messages leave with other times than they had */
     enum kap_on_past on_past;
     bool recovers;      /* it runs while its task continues from its own checkpoint, and repeats no output there */
     bool may_repeat;    /* an output that another member has made already counts once */

@@ -26,7 +26,12 @@ static void plan_from_parents(const struct kap_graph_node *node, struct kap_plan
         plan->span_ns = KAP_MAX(plan->span_ns, parent->span_ns);
         plan->ends_groups |= parent->ends_groups;
         plan->waits |= parent->waits;
+        plan->is_delayed |= parent->is_delayed;
+        plan->races |= parent->races;
     }
+    plan->races |= plan->is_delayed && (node->nparents > 1 || (run && waits(node, run)));
+    plan->waits |= plan->races;
+    plan->is_delayed |= run && run->response_field && run->response_field(node).n;
     if (run && run->interval_ns)
         plan->interval_ns = add_ns(plan->interval_ns, run->interval_ns(node));
     if (run && run->span_ns)

@@ -164,6 +164,7 @@ struct kap_shard {
     void (*call_in)(void *ctx);
     void *call_in_ctx;
     bool called_in;
+    bool is_live; /* A worker runs it, or has run it. */
 };
 
 /* Makes the nodes of a graph and opens them, parents first. On failure nothing is left open. */

@@ -133,6 +133,8 @@ static void save_nodes(struct kap_shard *s)
             kap_buf_adds(&sv->nodes, "KS3");
         kap_buf_reset(&sv->blob);
         n->run->save(n, n->state, NULL, NULL, &sv->blob);
+        if (n->run->omits_empty_state && sv->blob.n == 0)
+            continue;
         sv->nodes_keep = sv->nodes_keep || sv->blob.n;
         kap_buf_addc(&sv->nodes, RECORD_NODE);
         kap_add_le32(&sv->nodes, (uint32_t)i);

@@ -1,10 +1,11 @@
 /* What nodes may ask of the world outside the task. Implemented by the daemon, by tests and by the replayer.
- * Threads: every function may be called from any worker and must not block it for long; nothing waits on a worker. */
+ * Threads: all. Functions that wait for a response are called in jobs (stream/runtime/jobs.h), and never on a worker. */
 #ifndef KAP_STREAM_RUNTIME_SERVICES_H
 #define KAP_STREAM_RUNTIME_SERVICES_H
 
 #include "alerts/state/event.h"
 #include "base/data/result.h"
+#include "base/once.h"
 #include "lang/pipeline/graph.h"
 
 struct kap_node;
@@ -16,11 +17,14 @@ struct kap_http_request { /* all borrowed until the call returns */
     const char *const *headers; /* "Name: value", NULL at the end */
     int64_t timeout_ns;         /* 0: none */
     bool skip_verify;
+    const _Atomic bool *cancel; /* may be NULL */
 };
 struct kap_http_reply {
     int status;          /* 0: no connection could be made; error says why */
     struct kap_str body; /* at most 1 MiB are kept */
     const char *error;
+    bool is_unreached; /* Without a status: the endpoint has not got the request. */
+    bool is_cancelled; /* by a stop of the task or the server */
 };
 
 struct kap_httppost_endpoint; /* alerts/notify/httppost.h */
@@ -100,11 +104,13 @@ struct kap_services {
     enum kap_status (*loopback)(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
                                 struct kap_error *err);
 
-    /* One HTTP request from a worker; waits for the answer up to the timeout (10 s when 0). */
+    /* One HTTP request; waits for the answer up to the timeout (10 s when 0). */
     void (*http)(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
     /* The same for a request with an effect: the replicas of a task send it once, and all get its status. NULL: as http(). */
     void (*http_once)(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
                       struct kap_http_reply *ret, struct kap_arena *arena);
+    /* Other work that one replica does for all. NULL: there are no replicas. */
+    enum kap_once_end (*run_once)(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret);
     /* A named [[httppost]] endpoint: false when there is none. Strings are borrowed until shutdown. */
     const struct kap_httppost_endpoint *(*httppost_endpoint)(void *ctx, struct kap_str name);
 

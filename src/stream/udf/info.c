@@ -40,7 +40,7 @@ static enum kap_status wait_for_answer(struct kap_udf_session *s, struct kap_are
     while (ret->kind != KAP_UDF_INFO) {
         KAP_AUTO_BUF struct kap_buf frames = { 0 };
         struct kap_error end;
-        kap_udf_session_wait(s);
+        kap_udf_session_wait(s, INT64_MAX);
         const enum kap_status state = kap_udf_session_take(s, &frames, &end);
         struct kap_str left = kap_arena_str(arena, kap_buf_str(&frames));
         KAP_TRY(find_answer(&left, arena, ret, frame, err));

@@ -346,6 +346,13 @@ static void make_room(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
     *ret = uv_buf_init(p, p ? READ_BYTES : 0);
 }
 
+static bool is_mark(struct kap_str keepalive_frame)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_udf_message m;
+    return kap_udf_read(keepalive_frame, arena, &m, NULL) == KAP_OK && m.time == KAP_UDF_MARK;
+}
+
 /* Hands out the frames that are complete. False: that was no frame. */
 static bool take_frames(struct kap_udf_session *s, struct kap_error *err)
 {
@@ -358,6 +365,9 @@ static bool take_frames(struct kap_udf_session *s, struct kap_error *err)
         const enum kap_udf_kind kind = kap_udf_kind_of(frame);
         if (kind == s->asked)
             s->asked = KAP_UDF_NONE;
+        if (s->asked &&
+            (kind != KAP_UDF_KEEPALIVE || is_mark(frame))) /* It still works on the input before the request. */
+            s->asked_ms = s->heard_ms;
         if (kind != KAP_UDF_KEEPALIVE || s->keepalives)
             kap_buf_add(&s->received, frame);
         at += n;
@@ -715,10 +725,12 @@ enum kap_status kap_udf_session_take(struct kap_udf_session *s, struct kap_buf *
                       : kap_fail(err, KAP_ENOTFOUND, "it has ended");
 }
 
-void kap_udf_session_wait(struct kap_udf_session *s)
+void kap_udf_session_wait(struct kap_udf_session *s, int64_t most_ns)
 {
     kap_lock(&s->lock);
-    while (s->received.n == 0 && !s->ended)
+    if (most_ns < INT64_MAX && s->received.n == 0 && !s->ended)
+        (void)kap_cond_wait_for(&s->changed, &s->lock, most_ns);
+    while (most_ns == INT64_MAX && s->received.n == 0 && !s->ended)
         kap_cond_wait(&s->changed, &s->lock);
     kap_unlock(&s->lock);
 }

@@ -53,7 +53,10 @@ struct kap_udf_session *kap_udf_session_new(struct kap_udf_host *h, const struct
 /* Gives it up: its input ends, and its process is killed when it does not end in time. Does not wait; NULL is fine. */
 void kap_udf_session_free(struct kap_udf_session *s);
 
-/* Whole frames. `asks`: the kind of the answer that has to come within the timeout, or KAP_UDF_NONE. */
+/* The time of a keepalive that the user puts between its input. Its answer shows the progress of a busy function that emits nothing. */
+enum { KAP_UDF_MARK = -1 };
+
+/* Whole frames. `asks`: the kind of the answer that has to come within the timeout after the earlier input, or KAP_UDF_NONE. */
 void kap_udf_session_send(struct kap_udf_session *s, struct kap_str frames, enum kap_udf_kind asks);
 /* Bytes that were sent and did not leave yet. */
 size_t kap_udf_session_waiting(struct kap_udf_session *s);
@@ -67,7 +70,7 @@ void kap_udf_session_finish(struct kap_udf_session *s);
 /* Appends the frames that have arrived. KAP_OK: it continues. KAP_ENOTFOUND: it has ended normally. Any other
  * status: it has failed; the text says why. */
 enum kap_status kap_udf_session_take(struct kap_udf_session *s, struct kap_buf *frames, struct kap_error *err);
-/* Returns when there is something to take or it has ended. */
-void kap_udf_session_wait(struct kap_udf_session *s);
+/* Returns when there is something to take or it has ended, and after `most_ns` at the latest (INT64_MAX: no limit). */
+void kap_udf_session_wait(struct kap_udf_session *s, int64_t most_ns);
 
 #endif

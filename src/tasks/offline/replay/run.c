@@ -161,7 +161,7 @@ static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *
 
 /* One by one: a service that is not named here would get the wrong context. A new member of struct kap_services
  * must be thought about here, and then counted. */
-_Static_assert(sizeof(struct kap_services) == 36 * sizeof(void *), "name the new service in set_services()");
+_Static_assert(sizeof(struct kap_services) == 37 * sizeof(void *), "name the new service in set_services()");
 static void set_services(struct run *r)
 {
     const struct kap_services *real = r->real;
@@ -184,7 +184,7 @@ static void set_services(struct run *r)
         .publish = publish,
         .unpublish = unpublish,
         .loopback = kap_services_none.loopback, /* no task reads what it loops back itself */
-        .http = http,                           /* and no http_once: a replay runs on one member only */
+        .http = http,                           /* no http_once and run_once: a replay runs on one member only */
         .httppost_endpoint = httppost_endpoint,
         .influxdb_write = influxdb_write,
         .influxdb_create = influxdb_create,

@@ -5,6 +5,7 @@
 #include "stream/runtime/run.h"
 #include "stream/runtime/services.h"
 #include "stream/nodes/sideload.h"
+#include "stream/nodes/sideload_reload.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -73,6 +74,13 @@ static const struct kap_services services = {
     .influxdb_create = influxdb_create,
     .loopback = loopback,
 };
+
+static void reload_sources(void)
+{
+    KAP_AUTO_BUF struct kap_buf failures = { 0 };
+    kap_sideload_read_sources(&services, &failures);
+    kap_sideload_apply_sources(0, kap_buf_str(&failures));
+}
 
 static const struct kap_node_type *const nodes[] = {
     &kap_node_stream,    &kap_node_from,         &kap_node_window,
@@ -288,12 +296,12 @@ TEST(sideload_converts_and_reloads)
                                "point m nil {h=b,t=n} {b=false,f=1,i=9i,s=\"true\",v=2} 2\n");
     assert_int_equal(script_errors(rig, "sideload2"), 1);
     write_file(dir, "all.json", "{\"f\": 2}");
-    kap_sideload_reload();
+    reload_sources();
     kap_buf_reset(&out);
     script_write(rig, "m,h=b v=2 3\n");
     assert_string_equal(out.p, "point m nil {h=b,t=n} {b=false,f=2,i=4i,s=\"d\",v=2} 3\n");
     write_file(dir, "all.json", "{broken");
-    kap_sideload_reload();
+    reload_sources();
     kap_buf_reset(&out);
     script_write(rig, "m,h=b v=2 4\n"); /* an error, and the old values */
     assert_string_equal(out.p, "point m nil {h=b,t=n} {b=false,f=2,i=4i,s=\"d\",v=2} 4\n");
@@ -337,7 +345,7 @@ TEST(sideload_takes_texts_as_they_are_written)
         struct kap_rig *rig = must_open(script, &out, "sideload2");
         assert_int_equal(unlink(path), 0);
         assert_int_equal(symlink(path, path), 0); /* not even root can read it, so the values stay */
-        kap_sideload_reload();
+        reload_sources();
         script_write(rig, "m v=1 1\n");
         assert_string_equal(out.p, "point m nil {a=NO,b=0100,c=1.10,f=none} {d=\"+1555\",e=1.1,v=1} 1\n");
         assert_int_equal(script_errors(rig, "sideload2"), 1);
@@ -364,7 +372,7 @@ TEST(sideload_keeps_its_values_when_a_url_responds_with_an_error)
     for (size_t i = 0; i < KAP_COUNT(replies); i++) {
         http_status = replies[i].status;
         http_body = replies[i].body;
-        kap_sideload_reload();
+        reload_sources();
         kap_buf_reset(&out);
         script_write(rig, "m v=1 1\n");
         assert_string_equal(out.p, "point m nil {} {limit=7i,v=1} 1\n");

@@ -1,3 +1,4 @@
+#include "base/activity.h"
 #include "stream/nodes/script.h"
 
 /* What `function` makes of a window over the lines' points. */
@@ -161,6 +162,29 @@ TEST(bad_arguments_are_refused)
             kap_rig_free(rig);
             fail_msg("%s was accepted", bad[i]);
         }
+    }
+}
+
+TEST(a_forecast_is_progress_and_fails_its_task_if_it_is_too_much_work)
+{
+    static const int seasons[] = { 2, 1440 };
+    for (size_t i = 0; i < KAP_COUNT(seasons); i++) {
+        const int points = 2 * seasons[i];
+        KAP_AUTO_FREE char *script = kap_asprintf(
+            "stream|from()|window().periodCount(%d).everyCount(%d)|holtWinters('v', 1, %d, 1s)", points, points,
+            seasons[i]);
+        KAP_AUTO_BUF struct kap_buf lines = { 0 };
+        struct kap_rig *rig;
+        struct kap_error err = { 0 };
+        for (int t = 1; t <= points; t++)
+            kap_buf_addf(&lines, "m v=%d %d000000000\n", 1 + t % 7, t);
+        assert_int_equal(script_open(script, 0, &rig, &err), KAP_OK);
+        const uint64_t before = kap_activity.progress;
+        script_write(rig, lines.p);
+        assert_true(kap_activity.progress - before > 100);
+        assert_int_equal(kap_rig_failed(rig, &err), i == 1);
+        assert_int_equal(strstr(err.msg, "too much work") != NULL, i == 1);
+        kap_rig_free(rig);
     }
 }
 

@@ -1,0 +1,239 @@
+/* Runs the jobs of nodes in the background pool, with a share of threads for each destination. */
+#include "stream/runtime/jobs.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/pool.h"
+#include "base/problems.h"
+#include "stream/runtime/run.h"
+
+#include <assert.h>
+
+enum { DESTINATION_THREADS = 16 };
+#define LAST_JOB_NS (2 * KAP_S) /* The stop of a task waits until the job in progress is this old. */
+
+struct destination {
+    struct kap_jobs *first, *last; /* that wait for a thread */
+    size_t queues, threads, failing;
+    char *name;
+};
+
+struct kap_jobs {
+    struct kap_node *node; /* NULL: it has closed */
+    struct destination *to;
+    struct kap_jobs *next;
+    struct kap_node_job *first, *last; /* that have not begun */
+    int64_t began_ns;                  /* of the job in progress; 0: there is none */
+    _Atomic bool cancel;
+    bool is_active; /* It has a thread or waits for one. That thread frees it if the node has closed. */
+    bool is_halted, is_failing;
+};
+
+static kap_mutex lock = KAP_MUTEX("runtime/jobs"); /* Protects all destinations and queues. */
+static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
+static struct kap_map *destinations;
+static size_t all_threads;
+
+static int64_t read_clock(void)
+{
+    return kap_clock_mono(&kap_clock_system);
+}
+
+void kap_jobs_release_job(struct kap_node_job *job)
+{
+    if (job && --job->refs == 0)
+        job->destroy(job);
+}
+
+/* --- under the lock --- */
+
+static void free_unused_destination(struct destination *to)
+{
+    if (to->queues || to->threads)
+        return;
+    assert(!to->first && !to->failing);
+    kap_map_del(destinations, kap_str(to->name));
+    kap_free(to->name);
+    kap_free(to);
+}
+
+static void free_queue(struct kap_jobs *q)
+{
+    struct destination *to = q->to;
+    kap_free(q);
+    to->queues--;
+}
+
+static void append_queue(struct kap_jobs *q)
+{
+    q->next = NULL;
+    *(q->to->first ? &q->to->last->next : &q->to->first) = q;
+    q->to->last = q;
+}
+
+static bool has_work(const struct kap_jobs *q)
+{
+    return q->first && !q->is_halted;
+}
+
+static void run_first_job(struct kap_jobs *q)
+{
+    struct kap_node_job *job = q->first;
+    q->first = job->next;
+    q->began_ns = read_clock();
+    kap_unlock(&lock);
+    const bool is_done = job->run(job, &q->cancel);
+    job->is_done = is_done;
+    kap_jobs_release_job(job);
+    kap_lock(&lock);
+    q->began_ns = 0;
+    q->is_halted |= !is_done;
+    if (q->node)
+        kap_node_wake(q->node);
+    pthread_cond_broadcast(&changed);
+}
+
+static bool wait_for_change(int64_t until_ns)
+{
+    const int64_t left_ns = until_ns - read_clock();
+    if (left_ns > 0)
+        (void)kap_cond_wait_for(&changed, &lock, left_ns);
+    return left_ns > 0;
+}
+
+/* --- threads --- */
+
+static void serve_destination(void *destination)
+{
+    struct destination *to = destination;
+    kap_lock(&lock);
+    for (struct kap_jobs *q; (q = to->first);) {
+        to->first = q->next;
+        if (has_work(q))
+            run_first_job(q);
+        q->is_active = has_work(q);
+        if (q->is_active)
+            append_queue(q);
+        else if (!q->node)
+            free_queue(q);
+    }
+    to->threads--;
+    all_threads--;
+    free_unused_destination(to);
+    pthread_cond_broadcast(&changed);
+    kap_unlock(&lock);
+}
+
+void kap_jobs_await_threads(void)
+{
+    kap_lock(&lock);
+    while (all_threads)
+        kap_cond_wait(&changed, &lock);
+    kap_unlock(&lock);
+}
+
+/* --- nodes --- */
+
+struct kap_jobs *kap_jobs_new(struct kap_node *n, struct kap_str destination)
+{
+    struct kap_jobs *q = KAP_NEW(struct kap_jobs);
+    KAP_AUTO_FREE char *name = kap_asprintf("%.*s", KAP_STR_ARG(destination));
+    q->node = n;
+    kap_lock(&lock);
+    if (!destinations)
+        destinations = kap_map_new();
+    q->to = kap_map_get(destinations, kap_str(name));
+    if (!q->to) {
+        q->to = KAP_NEW(struct destination);
+        q->to->name = KAP_STEAL(name);
+        kap_map_put(destinations, kap_str(q->to->name), q->to);
+    }
+    q->to->queues++;
+    kap_unlock(&lock);
+    return q;
+}
+
+void kap_jobs_free(struct kap_jobs *q)
+{
+    if (!q)
+        return;
+    kap_jobs_report_failure(q, NULL);
+    kap_lock(&lock);
+    struct destination *to = q->to;
+    struct kap_node_job *job = KAP_STEAL(q->first);
+    q->node = NULL;
+    q->cancel = true;
+    if (!q->is_active)
+        free_queue(q);
+    free_unused_destination(to);
+    kap_unlock(&lock);
+    for (struct kap_node_job *next; job; job = next) {
+        next = job->next;
+        kap_jobs_release_job(job);
+    }
+}
+
+/* Under the lock. False: the destination has no thread, and none can be started. */
+static bool activate_queue(struct kap_jobs *q)
+{
+    if (q->to->threads < DESTINATION_THREADS && kap_run_in_background("task request", serve_destination, q->to)) {
+        q->to->threads++;
+        all_threads++;
+    }
+    q->is_active = q->to->threads > 0;
+    if (q->is_active)
+        append_queue(q);
+    return q->is_active;
+}
+
+void kap_jobs_add(struct kap_jobs *q, struct kap_node_job *job)
+{
+    if (!q->node->shard->is_live) {
+        job->refs = 1;
+        job->is_done = job->run(job, &q->cancel);
+        return;
+    }
+    job->refs = 2;
+    kap_lock(&lock);
+    *(q->first ? &q->last->next : &q->first) = job;
+    q->last = job;
+    const bool has_thread = q->is_active || activate_queue(q);
+    kap_unlock(&lock);
+    if (!has_thread)
+        kap_node_fail(q->node, "cannot start a thread for its requests");
+}
+
+void kap_jobs_report_failure(struct kap_jobs *q, const char *why)
+{
+    if (!q->node->shard->is_live || (!why && !q->is_failing))
+        return;
+    kap_lock(&lock);
+    q->to->failing -= q->is_failing;
+    q->is_failing = why != NULL;
+    q->to->failing += q->is_failing;
+    if (why)
+        kap_problem_raise(KAP_PROBLEM_REQUESTS_FAIL, kap_str(q->to->name), "requests of task %.*s%s to %s fail: %s",
+                          KAP_STR_ARG(kap_node_task(q->node)), q->to->failing > 1 ? " and others" : "", q->to->name,
+                          why);
+    else if (q->to->failing == 0)
+        kap_problem_end(KAP_PROBLEM_REQUESTS_FAIL, kap_str(q->to->name));
+    kap_unlock(&lock);
+}
+
+bool kap_jobs_await_job(struct kap_jobs *q, const struct kap_node_job *job, int64_t until_ns)
+{
+    kap_lock(&lock);
+    while (!job->is_done && q->is_active && wait_for_change(until_ns))
+        continue;
+    kap_unlock(&lock);
+    return job->is_done;
+}
+
+void kap_jobs_halt(struct kap_jobs *q)
+{
+    kap_lock(&lock);
+    q->is_halted = true;
+    while (q->began_ns && wait_for_change(q->began_ns + LAST_JOB_NS))
+        continue;
+    kap_unlock(&lock);
+}
