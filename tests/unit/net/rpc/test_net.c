@@ -578,11 +578,11 @@ TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_do
         { 1, 7, KAP_RPC_PROTOCOL_MAX, NULL },
         { 8, 9, 0,
           "no common protocol version: Kapacitor 0.1.0 supports 8 to 9, Kapacitor " KAP_VERSION
-          " supports 2 to 5; see docs/operation/upgrade.md" },
+          " supports 2 to 6; see docs/operation/upgrade.md" },
         { 3, 2, 0, "hello has a bad identity" },
         { 1, 1, 0,
           "no common protocol version: Kapacitor 0.1.0 supports 1 to 1, Kapacitor " KAP_VERSION
-          " supports 2 to 5; see docs/operation/upgrade.md" },
+          " supports 2 to 6; see docs/operation/upgrade.md" },
     };
     const char *const told = cases[2].refusal; /* for the log */
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
