@@ -54,6 +54,7 @@ sources += files(
     'text.c',
     'thread.c',
     'timer.c',
+    'typed_time.c',
     'tz.c',
     'url.c',
     'uuid.c',

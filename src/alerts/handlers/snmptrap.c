@@ -143,7 +143,8 @@ static enum kap_status version_of(const struct options *o, const struct config *
         .context_name = kap_or(mine->context_name, general->context_name),
         .engine_id = kap_or(mine->engine_id, general->engine_id),
     };
-    return *is_v3 ? kap_snmpv3_check(v3, err) : KAP_OK;
+    /* In a validation without the configuration, the section may have what the handler lacks. */
+    return *is_v3 && c ? kap_snmpv3_check(v3, err) : KAP_OK;
 }
 
 /* "1.3.6.1.4.1": false when it is not such a list of numbers. */

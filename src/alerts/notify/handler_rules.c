@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/typed_time.h"
 
 #include <strings.h>
 
@@ -45,7 +46,7 @@ static enum kap_status read_zone(struct kap_handler_rules *r, const json_t *v, s
 static enum kap_status read_repeat(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
 {
     r->repeat_ns = json_integer_value(v);
-    if (json_is_string(v) && kap_duration_parse_go(kap_str(json_string_value(v)), &r->repeat_ns, err) != KAP_OK)
+    if (json_is_string(v) && kap_parse_typed_duration(kap_str(json_string_value(v)), &r->repeat_ns, err) != KAP_OK)
         return kap_wrap(err, "handler spec: \"repeat\"");
     if (!(json_is_string(v) || json_is_integer(v)) || r->repeat_ns < 0 || (r->repeat_ns && r->repeat_ns < KAP_MINUTE))
         return kap_fail(err, KAP_EINVAL,
@@ -74,15 +75,20 @@ static enum kap_status read_silences(struct kap_handler_rules *r, const json_t *
     return read_flag("ignore-silences", v, &r->ignores_silences, err);
 }
 
-const char *const kap_handler_rule_names[] = { "deliver",         "hours",      "zone", "repeat",
-                                               "ignore-silences", "always-end", NULL };
+static enum kap_status read_fallback(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    return read_flag("fallback", v, &r->is_fallback, err);
+}
+
+const char *const kap_handler_rule_names[] = { "deliver",         "hours",      "zone",     "repeat",
+                                               "ignore-silences", "always-end", "fallback", NULL };
 
 bool kap_handler_rule_read(struct kap_handler_rules *r, const char *key, const json_t *v, enum kap_status *status,
                            struct kap_error *err)
 {
-    static enum kap_status (*const readers[])(struct kap_handler_rules *, const json_t *,
-                                              struct kap_error *) = { read_deliver, read_hours,    read_zone,
-                                                                      read_repeat,  read_silences, read_end };
+    static enum kap_status (*const readers[])(struct kap_handler_rules *, const json_t *, struct kap_error *) = {
+        read_deliver, read_hours, read_zone, read_repeat, read_silences, read_end, read_fallback
+    };
     for (size_t i = 0; kap_handler_rule_names[i]; i++)
         if (strcasecmp(key, kap_handler_rule_names[i]) == 0) {
             *status = json_is_null(v) ? KAP_OK : readers[i](r, v, err);
@@ -115,6 +121,8 @@ void kap_handler_rules_json(const struct kap_handler_rules *r, struct kap_json *
         kap_json_member_i64(j, "repeat", r->repeat_ns);
     if (r->ignores_silences)
         kap_json_member_bool(j, "ignore-silences", true);
+    if (r->is_fallback)
+        kap_json_member_bool(j, "fallback", true);
     if (r->end != KAP_END_UNSET)
         kap_json_member_bool(j, "always-end", r->end == KAP_END_ALWAYS);
 }

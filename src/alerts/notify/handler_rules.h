@@ -1,6 +1,6 @@
 /* Options in the definition of a handler that select which states of alerts it is sent, and when:
  *     {"deliver": "newest", "hours": ["mon-fri 08:00-18:00"], "zone": "Europe/Berlin", "repeat": "4h", "ignore-silences": true,
- *      "always-end": true}
+ *      "always-end": true, "fallback": true}
  * Ownership: plain values. Threads: none of its own. */
 #ifndef KAP_ALERTS_NOTIFY_HANDLER_RULES_H
 #define KAP_ALERTS_NOTIFY_HANDLER_RULES_H
@@ -17,6 +17,7 @@ struct kap_handler_rules {
     char zone[KAP_HANDLER_ZONE];
     int64_t repeat_ns; /* 0: never */
     bool ignores_silences;
+    bool is_fallback; /* It gets only alerts that no other handler of its topic matches. */
     enum { KAP_END_UNSET, KAP_END_BY_MATCH, KAP_END_ALWAYS } end; /* unset: by match */
 };
 

@@ -3,6 +3,7 @@
 #include "alerts/notify/event_template.h"
 #include <stdatomic.h>
 
+#include "alerts/notify/service.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -16,7 +17,7 @@ static struct kap_handler *make(const struct kap_handler_type *type, struct kap_
     h->id = kap_sym_str(h->name);
     h->concurrency = type->at_once;
     h->rules.deliver = type->deliver;
-    h->disabled = env->disabled;
+    h->disabled = env && env->disabled;
     if (h->disabled)
         kap_log(KAP_LOG_ERROR, "alert", "the handler is disabled: disable-handlers contains its kind",
                 kap_kv_n("handler", id), kap_kv_s("kind", type->kind));
@@ -70,11 +71,16 @@ static enum kap_status fill(struct kap_handler *h, const struct kap_handler_spec
     if (h->type->init)
         h->type->init(options);
     KAP_TRY(kap_handler_options_read(h->type, spec->options, options, h->arena, err));
+    const struct kap_handler_env known = env ? *env : kap_service_assume(h->type, options, h->arena);
     if (h->type->check)
-        KAP_TRY(h->type->check(options, env, err));
+        KAP_TRY(h->type->check(options, &known, err));
     h->varies = kap_options_are_templates(h->type, options);
     kap_destination_set(h, spec->options);
-    return *spec->match ? kap_match_new(kap_str(spec->match), &h->match, err) : KAP_OK;
+    /* A fallback selects events, so it always has a match. It gets the ends of the alerts that it was sent. */
+    const char *match = h->rules.is_fallback && !*spec->match ? "TRUE" : spec->match;
+    if (h->rules.is_fallback)
+        h->rules.end = KAP_END_ALWAYS;
+    return *match ? kap_match_new(kap_str(match), &h->match, err) : KAP_OK;
 }
 
 enum kap_status kap_handler_new(const struct kap_handler_type *type, const struct kap_handler_spec *spec,

@@ -40,6 +40,7 @@ struct kap_handler {
     _Atomic bool retired;    /* no longer defined: see alerts/notify/retired.h */
 };
 
+/* `env` NULL: the handler is only validated, and the configuration is taken to have what its options name. */
 enum kap_status kap_handler_new(const struct kap_handler_type *type, const struct kap_handler_spec *spec,
                                 const struct kap_handler_env *env, struct kap_handler **ret, struct kap_error *err);
 enum kap_status kap_handler_new_inline(const struct kap_graph_handler *h, struct kap_graph *graph, struct kap_str id,

@@ -20,6 +20,7 @@ struct kap_match {
     struct name *names;
     struct kap_field *made; /* one for each name */
     size_t n, cap;
+    char *type_error; /* NULL: it has none */
 };
 
 static struct kap_value changed(const void *ctx)
@@ -120,6 +121,18 @@ static enum kap_status prepare(struct kap_match *m, struct kap_expr *e, const st
     return KAP_OK;
 }
 
+static void note_type_error(void *ctx, const struct kap_expr *at, const char *message, const char *hint)
+{
+    struct kap_match *m = ctx;
+    if (!m->type_error)
+        m->type_error = kap_asprintf("%s%s%s", message, hint ? ", " : "", hint ? hint : "");
+}
+
+const char *kap_match_get_type_error(const struct kap_match *m)
+{
+    return m->type_error;
+}
+
 static enum kap_status compile(struct kap_match *m, struct kap_str text, struct kap_error *err)
 {
     struct kap_tick_lambda *parsed;
@@ -130,6 +143,8 @@ static enum kap_status compile(struct kap_match *m, struct kap_str text, struct 
     enum kap_status status = prepare(m, e, NULL, arena, err);
     if (status == KAP_OK && kap_lambda_new(e, functions, &m->lambda, err) != KAP_OK)
         status = kap_wrap(err, "invalid match expression");
+    if (status == KAP_OK && !(kap_lambda_types(e, functions, note_type_error, m) & 1U << KAP_BOOL))
+        note_type_error(m, e, "a condition must be boolean", NULL);
     kap_tick_lambda_free(parsed);
     return status;
 }
@@ -165,6 +180,7 @@ void kap_match_free(struct kap_match *m)
     kap_arena_free(m->scratch);
     kap_free(m->names);
     kap_free(m->made);
+    kap_free(m->type_error);
     kap_free(m);
 }
 
@@ -176,16 +192,28 @@ static const struct kap_value *field_of(const struct kap_event *ev, const struct
     return NULL;
 }
 
-/* The value of a name that is not a tag of the event: its field, else a missing value, which is an empty string and not
+/* The labels that an event has as its task and its topic, and not as tags. NULL: the name is none of them. */
+static const struct kap_str *find_label(const struct kap_event *ev, const struct kap_sym *key)
+{
+    if (ev->task.n && kap_str_is(kap_sym_str(key), "alertname"))
+        return &ev->task;
+    const bool has_topic = kap_event_is_posted(ev) && !ev->published && !kap_str_is(ev->topic, KAP_POSTED_TOPIC);
+    return has_topic && kap_str_is(kap_sym_str(key), "topic") ? &ev->topic : NULL;
+}
+
+/* The value of a name that is not a tag of the event: its field or label, else a missing value, which is an empty string and not
  * a number. */
 static struct kap_field make(const struct kap_event *ev, const struct name *name)
 {
     if (name->asked)
-        return (struct kap_field){ name->key,
-                                   kap_value_b(kap_tags_get(ev->tags, name->asked) || field_of(ev, name->asked)) };
+        return (struct kap_field){ name->key, kap_value_b(kap_tags_get(ev->tags, name->asked) ||
+                                                          field_of(ev, name->asked) || find_label(ev, name->asked)) };
     if (kap_tags_get(ev->tags, name->key))
         return (struct kap_field){ 0 };
     const struct kap_value *v = field_of(ev, name->key);
+    const struct kap_str *label = v ? NULL : find_label(ev, name->key);
+    if (label)
+        return (struct kap_field){ name->key, kap_value_s(*label) };
     return (struct kap_field){ name->key, v ? *v : name->is_number ? kap_value_f(NAN) : kap_value_s(KAP_STR("")) };
 }
 
@@ -195,7 +223,8 @@ static int64_t fixed_ns(void *ctx)
 }
 
 /* now() is the event's time, so that all replicas have the same result. */
-enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, bool *ret, struct kap_error *err)
+static enum kap_status evaluate(struct kap_match *m, struct kap_lambda_state *state, const struct kap_event *ev,
+                                bool *ret, struct kap_error *err)
 {
     *ret = false;
     for (size_t i = 0; i < m->n; i++)
@@ -212,5 +241,40 @@ enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, 
         .scratch = m->scratch,
         .ctx = ev,
     };
-    return kap_lambda_eval_bool(m->lambda, m->state, &env, ret, err);
+    return kap_lambda_eval_bool(m->lambda, state, &env, ret, err);
+}
+
+enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, bool *ret, struct kap_error *err)
+{
+    return evaluate(m, m->state, ev, ret, err);
+}
+
+bool kap_match_try_event(struct kap_match *m, const struct kap_event *ev)
+{
+    struct kap_lambda_state *state = kap_lambda_state_new(m->lambda);
+    bool matches;
+    (void)evaluate(m, state, ev, &matches, NULL);
+    kap_lambda_state_free(state);
+    return matches;
+}
+
+void kap_match_write_values(const struct kap_match *m, const struct kap_event *ev, struct kap_buf *out)
+{
+    if (m->type_error)
+        kap_buf_addf(out, "; %s", m->type_error);
+    for (size_t i = 0; i < m->n; i++) {
+        const struct kap_sym *key = m->names[i].asked ? m->names[i].asked : m->names[i].key;
+        const struct kap_value *field = field_of(ev, key);
+        const struct kap_str *text = kap_tags_get(ev->tags, key);
+        if (!text)
+            text = !field ? find_label(ev, key) : field->type == KAP_STRING ? &field->s : NULL;
+        if (text)
+            kap_buf_addf(out, "; %s is '%.*s'", key->s, KAP_STR_ARG(*text));
+        else if (field && field->type == KAP_BOOL)
+            kap_buf_addf(out, "; %s is %s", key->s, field->b ? "TRUE" : "FALSE");
+        else if (field)
+            kap_buf_addf(out, "; %s is %g", key->s, field->type == KAP_FLOAT ? field->f : (double)field->i);
+        else if (!kap_str_is(kap_sym_str(key), "time"))
+            kap_buf_addf(out, "; the alert has no tag %s", key->s);
+    }
 }

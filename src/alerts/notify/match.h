@@ -16,5 +16,11 @@ void kap_match_free(struct kap_match *m); /* NULL is fine */
 const struct kap_sym *kap_match_name(const struct kap_match *m, size_t i);
 /* *ret is false if it fails. */
 enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, bool *ret, struct kap_error *err);
+/* The same without reading or changing the state of functions such as count(). */
+bool kap_match_try_event(struct kap_match *m, const struct kap_event *ev);
+/* Appends what it reads of the event: "; team is 'web'; the alert has no tag site". */
+void kap_match_write_values(const struct kap_match *m, const struct kap_event *ev, struct kap_buf *out);
+/* Why a part of it fails for every event; NULL: none does. */
+const char *kap_match_get_type_error(const struct kap_match *m);
 
 #endif

@@ -46,3 +46,30 @@ enum kap_status kap_service_choose(const struct kap_handler_type *type, const vo
     env->nconfigs = 1;
     return KAP_OK;
 }
+
+struct kap_str kap_service_get_name(const struct kap_handler_type *type, const void *options)
+{
+    if (type->config_name)
+        return *(const struct kap_str *)((const char *)options + type->named_by);
+    for (const struct kap_prop *p = type->props; type->config_many && p && p->kind != KAP_PROP_END; p++)
+        if (p->kind == KAP_PROP_STRING && p->option && strcmp(p->option, "endpoint") == 0)
+            return *(const struct kap_str *)((const char *)options + p->offset);
+    return KAP_STR("");
+}
+
+struct kap_handler_env kap_service_assume(const struct kap_handler_type *type, const void *options,
+                                          struct kap_arena *arena)
+{
+    const struct kap_prop *name = find(type, type->config_name ? type->config_name : "endpoint");
+    if (!type->config_many || !name)
+        return (struct kap_handler_env){ 0 };
+    char *config = kap_arena_alloc(arena, type->config_size);
+    if (type->config_init)
+        type->config_init(config);
+    const struct kap_prop *enabled = find(type, "enabled");
+    if (enabled)
+        *(bool *)(config + enabled->offset) = true;
+    const struct kap_str named = kap_service_get_name(type, options);
+    *(struct kap_str *)(config + name->offset) = named.n ? named : KAP_STR("default");
+    return (struct kap_handler_env){ .config = config, .nconfigs = 1 };
+}

@@ -11,5 +11,10 @@ bool kap_service_flag(const struct kap_handler_type *type, const void *config, c
  * Types whose section has no "enabled" select their own. KAP_ESTATE: there is none, or it is not enabled. */
 enum kap_status kap_service_choose(const struct kap_handler_type *type, const void *options,
                                    struct kap_handler_env *env, struct kap_error *err);
+/* The workspace, broker, cluster or endpoint that the options name; "": none. */
+struct kap_str kap_service_get_name(const struct kap_handler_type *type, const void *options);
+/* An environment that has just that configuration, enabled and with its defaults. */
+struct kap_handler_env kap_service_assume(const struct kap_handler_type *type, const void *options,
+                                          struct kap_arena *arena);
 
 #endif

@@ -54,9 +54,9 @@ static enum kap_status read_limit(struct kap_handler_spec *s, const char *key, c
 
 static enum kap_status read_member(struct kap_handler_spec *s, const char *key, json_t *v, struct kap_error *err)
 {
-    static const char *const known[] = { "id",          "topic",           "kind",      "match", "options",
-                                         "concurrency", "rate-limit",      "deliver",   "hours", "zone",
-                                         "repeat",      "ignore-silences", "always-end" };
+    static const char *const known[] = { "id",          "topic",           "kind",       "match",   "options",
+                                         "concurrency", "rate-limit",      "deliver",    "hours",   "zone",
+                                         "repeat",      "ignore-silences", "always-end", "fallback" };
     char **const texts[] = { &s->id, &s->topic, &s->kind, &s->match };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         if (strcasecmp(key, known[i]) == 0)

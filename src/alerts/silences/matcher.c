@@ -17,8 +17,9 @@ struct kap_str kap_level_label(enum kap_level level)
 }
 
 /* Labels that alerts of tasks have in lists come first. */
-enum own { ALERTNAME, ID, TOPIC, SEVERITY, LEVEL, OWN };
-static const char *const own_labels[OWN] = { "alertname", "id", "topic", "severity", KAP_LEVEL_LABEL };
+enum own { ALERTNAME, ID, TOPIC, SEVERITY, LEVEL, EVENT_ID, EVENT_TOPIC, OWN };
+static const char *const own_labels[OWN] = { "alertname",     "id",         "topic",        "severity",
+                                             KAP_LEVEL_LABEL, KAP_ID_LABEL, KAP_TOPIC_LABEL };
 
 static enum own own_of(struct kap_str name)
 {
@@ -32,7 +33,9 @@ static struct kap_str own_label(const struct kap_event *ev, enum own i)
 {
     switch (i) {
     case ALERTNAME: return ev->task.n || kap_event_is_posted(ev) ? ev->task : ev->topic;
+    case EVENT_ID:
     case ID: return ev->id;
+    case EVENT_TOPIC:
     case TOPIC: return ev->topic;
     case SEVERITY: return kap_event_is_posted(ev) ? KAP_STR("") : kap_str(severities[ev->level]);
     case LEVEL: return kap_str(severities[ev->level]);
@@ -45,11 +48,22 @@ static const struct kap_str *tag_of(const struct kap_event *ev, struct kap_str n
     return ev->tags ? kap_tags_get(ev->tags, kap_sym(name)) : NULL;
 }
 
-static struct kap_str label(const struct kap_event *ev, struct kap_str name)
+/* A posted alert has only the labels of its request. Stored silences also select it by its event ID or by the default topic.
+ * Their matchers spell out the name of the alert or of that topic. */
+static bool has_own_label(const struct kap_event *ev, enum own own, const struct kap_matcher *m)
 {
+    if (!kap_event_is_posted(ev) || (own != ID && !(own == TOPIC && kap_str_is(ev->topic, KAP_POSTED_TOPIC))))
+        return true;
+    const struct kap_str spelled = own == ID ? ev->task : ev->topic;
+    return spelled.n && m->value.n && memmem(m->value.p, m->value.n, spelled.p, spelled.n);
+}
+
+static struct kap_str label(const struct kap_event *ev, const struct kap_matcher *m)
+{
+    const struct kap_str name = m->name;
     const enum own own = own_of(name);
     const struct kap_str *value = own == OWN || kap_event_is_posted(ev) ? tag_of(ev, name) : NULL;
-    if (!value && own != OWN)
+    if (!value && own != OWN && has_own_label(ev, own, m))
         return own_label(ev, own);
     if (!value && name.n > 4 && memcmp(name.p, "tag.", 4) == 0)
         value = tag_of(ev, kap_strn(name.p + 4, name.n - 4));
@@ -209,5 +223,5 @@ bool kap_matcher_fits(const struct kap_matcher *m, struct kap_str value)
 
 bool kap_matcher_holds(const struct kap_matcher *m, const struct kap_event *ev)
 {
-    return kap_matcher_fits(m, label(ev, m->name));
+    return kap_matcher_fits(m, label(ev, m));
 }

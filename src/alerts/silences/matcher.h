@@ -1,7 +1,7 @@
 /* Conditions on the labels of an alert, as Alertmanager has them: host=~"web.*".
  * Labels are the tags of the event. Alerts of tasks have four more: alertname (the task), id, topic and severity
  * ("critical"); a tag that has one of these names is "tag.topic". Alerts that other programs have posted have the
- * labels of their request. The label KAP_LEVEL_LABEL of each alert is its level.
+ * labels of their request. Each alert also has the three labels below, which lists omit.
  * Ownership: strings are in the arena given at creation; the matcher owns its regular expression. Threads: all. */
 #ifndef KAP_ALERTS_SILENCES_MATCHER_H
 #define KAP_ALERTS_SILENCES_MATCHER_H
@@ -21,6 +21,8 @@ struct kap_matcher {
 };
 
 #define KAP_LEVEL_LABEL "kapacitor_level" /* "info", "warning" or "critical" */
+#define KAP_ID_LABEL "kapacitor_id"
+#define KAP_TOPIC_LABEL "kapacitor_topic"
 
 enum kap_status kap_matcher_make(struct kap_str name, struct kap_str value, bool is_regex, bool is_equal,
                                  struct kap_arena *arena, struct kap_matcher *ret, struct kap_error *err);

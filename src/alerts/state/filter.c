@@ -162,7 +162,7 @@ static bool holds(const struct term *w, const struct kap_listed_alert *a)
     case TAG: break;
     }
     const struct kap_str *tag = w->tag ? kap_tags_get(a->tags, w->tag) : NULL;
-    return kap_matcher_fits(m, tag ? *tag : KAP_STR(""));
+    return kap_matcher_fits(m, tag ? *tag : kap_str_is(m->name, "alertname") ? a->task : KAP_STR(""));
 }
 
 bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_listed_alert *a)
@@ -171,4 +171,48 @@ bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_li
         if (!holds(&f->terms[i], a))
             return false;
     return true;
+}
+
+/* --- as the matchers of a silence --- */
+
+static void write_regex(const struct term *w, struct kap_buf *out)
+{
+    const struct kap_matcher *m = &w->matcher;
+    kap_buf_adds(out, "(?i)");
+    for (size_t i = 0; i < m->value.n; i++) {
+        const char c = m->value.p[i];
+        if (!m->regex && (c == '*' || c == '?'))
+            kap_buf_adds(out, c == '*' ? ".*" : ".");
+        else
+            kap_buf_addf(out, "%s%c", !m->regex && strchr("\\.+^$|()[]{}", c) ? "\\" : "", c);
+    }
+    /* A silence of an alert node's own topic also applies in its named topic, which is to be spared. */
+    if (w->subject == TOPIC && !m->is_equal)
+        kap_buf_adds(out, "|main:.*");
+}
+
+enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, json_t *matchers, struct kap_error *err)
+{
+    static const char *const labels[] = {
+        [TASK] = "alertname", [TOPIC] = KAP_TOPIC_LABEL, [LEVEL] = KAP_LEVEL_LABEL, [EVENT] = KAP_ID_LABEL
+    };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    for (size_t i = 0; i < f->n; i++) {
+        const struct term *w = &f->terms[i];
+        const struct kap_matcher *m = &w->matcher;
+        KAP_AUTO_BUF struct kap_buf regex = { 0 };
+        if (w->subject == ANY)
+            return kap_fail(err, KAP_EINVAL,
+                            "filter: a silence cannot search for the text \"%.*s\", as messages change: "
+                            "name a tag, task, topic, level or event, as in event=*%.*s*",
+                            KAP_STR_ARG(m->value), KAP_STR_ARG(m->value));
+        const struct kap_str name = w->subject != TAG                   ? kap_str(labels[w->subject])
+                                    : kap_str_is(m->name, labels[TASK]) ? m->name
+                                                                        : kap_tag_label(m->name, arena);
+        write_regex(w, &regex);
+        if (json_array_append_new(matchers, json_pack("{s:s%, s:s%, s:b, s:b}", "name", name.p, name.n, "value",
+                                                      regex.p, regex.n, "isRegex", true, "isEqual", m->is_equal)) != 0)
+            return kap_fail(err, KAP_EINVAL, "filter: it must be valid UTF-8, and \"matchers\" must be a list");
+    }
+    return KAP_OK;
 }

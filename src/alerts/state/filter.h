@@ -17,5 +17,8 @@ struct kap_alert_filter;
 enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filter **ret, struct kap_error *err);
 void kap_alert_filter_free(struct kap_alert_filter *f); /* NULL is fine */
 bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_listed_alert *a);
+/* Appends the matchers of a silence for the same alerts. A term that searches for a text is an error. */
+enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, json_t *matchers,
+                                              struct kap_error *err);
 
 #endif

@@ -94,9 +94,18 @@ static size_t rows_of(struct kap_topics *ts, const struct kap_occurrence *o, int
     return KAP_MIN(n, kept);
 }
 
+/* If tasks share the event ID, the latest event may be the recovery of one that no longer sets the level. */
+static const struct kap_sym *find_shown_rule(const struct kap_occurrence *o)
+{
+    for (size_t i = o->nsources; i-- > 0 && o->state->level != o->level;)
+        if (o->sources[i].level == o->level && o->sources[i].event)
+            return o->sources[i].rule;
+    return o->rule;
+}
+
 void kap_listed_alert_facts(struct kap_listed_alert *a, const struct kap_occurrence *o)
 {
-    const struct kap_alert_rule rule = kap_rule_read(o->rule);
+    const struct kap_alert_rule rule = kap_rule_read(find_shown_rule(o));
     *a = (struct kap_listed_alert){ .task = rule.task,
                                     .node = rule.node,
                                     .level = o->level,

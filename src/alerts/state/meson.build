@@ -16,6 +16,7 @@ sources += files(
     'queries.c',
     'quiet.c',
     'review.c',
+    'routing.c',
     'rows.c',
     'rule.c',
     'sources.c',

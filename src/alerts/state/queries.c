@@ -263,6 +263,8 @@ static bool reaches_any(const struct kap_topics *ts, const struct kap_occurrence
 
 static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_occurrence *o, int64_t wall_ns)
 {
+    if (kap_row_is_unmatched(ts, o, wall_ns))
+        count(u, o, KAP_UNREACHED_UNMATCHED, kap_sym_c(""));
     for (size_t i = 0; i < o->nreceipts; i++) {
         const struct kap_alert_receipt *r = &o->receipts[i];
         const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_handler(o->topic, r->handler) : NULL;
@@ -301,6 +303,8 @@ void kap_unreached_text(const struct kap_unreached *u, struct kap_buf *out)
 {
     if (u->why == KAP_UNREACHED_REFUSED)
         kap_buf_addf(out, "handler %.*s has refused ", KAP_STR_ARG(u->name));
+    else if (u->why == KAP_UNREACHED_UNMATCHED)
+        kap_buf_adds(out, "no handler matches ");
     else if (u->why == KAP_UNREACHED_PEOPLE)
         kap_buf_addf(out, "nobody in the schedule %.*s was reached for ", KAP_STR_ARG(u->name));
     else

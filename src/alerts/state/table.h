@@ -178,7 +178,7 @@ void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_es
                                void (*fn)(void *ctx, const struct kap_next_step *s), void *ctx);
 
 struct kap_unreached { /* open alerts that did not get where they should */
-    enum { KAP_UNREACHED_REFUSED, KAP_UNREACHED_PEOPLE, KAP_UNREACHED_NO_SCHEDULE } why;
+    enum { KAP_UNREACHED_REFUSED, KAP_UNREACHED_PEOPLE, KAP_UNREACHED_NO_SCHEDULE, KAP_UNREACHED_UNMATCHED } why;
     struct kap_str topic, name; /* of the handler or the schedule */
     struct kap_str id;          /* one of the alerts */
     size_t n;

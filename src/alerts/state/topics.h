@@ -168,7 +168,8 @@ enum kap_unsent_reason {
 };
 struct kap_topic_receiver { /* borrowed for the call */
     struct kap_str id;
-    const char *kind, *match;
+    const char *kind;
+    const char *mismatch; /* with KAP_UNSENT_MATCH: the explanation */
     enum kap_unsent_reason reason;
 };
 /* Calls fn for each handler of the topic, with the reason why it is not sent the latest event of that ID. fn must not

@@ -160,6 +160,14 @@ void kap_defined_done(struct kap_defined *d);
 /* Reports a handler whose events cannot be delivered. Without the lock. */
 void kap_topics_foresee(const struct kap_topics *ts, struct kap_str topic, const struct kap_handler *h);
 
+/* routing.c. These functions do not change the state of match expressions. */
+bool kap_topic_needs_fallback(const struct kap_topic *t, const struct kap_event *ev);
+/* Appends why the handler, whose expression is `match`, does not match the event. False: it does. */
+bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_handler *h, const char *match,
+                                const struct kap_event *ev, struct kap_buf *out);
+/* Whether the open row needs somebody's attention, and no handler in any topic of its alert matches it. */
+bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_occurrence *o, int64_t wall_ns);
+
 /* topics_inline.c: whether the handlers that a script has in that run are missing. `t` is an anonymous topic, or any. */
 bool kap_topic_lacks_script(const struct kap_topic *t, struct kap_str run);
 bool kap_topic_lacks_script_for(const struct kap_topic *t, const struct kap_event *ev); /* also of a replay */

@@ -3,18 +3,6 @@
 
 #include "base/mem.h"
 
-/* Uses a new match expression, as that of the handler may contain state such as counters. */
-static bool is_matched(const char *match, const struct kap_event *ev)
-{
-    struct kap_match *m;
-    bool ret = true;
-    if (!*match || kap_match_new(kap_str(match), &m, NULL) != KAP_OK)
-        return true;
-    (void)kap_match_eval(m, ev, &ret, NULL);
-    kap_match_free(m);
-    return ret;
-}
-
 struct view {
     const struct kap_topic *topic;
     const struct kap_event *ev;
@@ -23,7 +11,8 @@ struct view {
     const struct kap_occurrence *o; /* NULL: the event is of the past, or its row has none */
 };
 
-static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_handler *h, const char *match)
+static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_handler *h, const char *match,
+                                        struct kap_buf *mismatch)
 {
     if (h->disabled)
         return KAP_UNSENT_DISABLED;
@@ -32,7 +21,7 @@ static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_h
     const struct kap_alert_receipt *r = v->o ? kap_alert_receipt_find(v->o, h->name, h->destination.address) : NULL;
     if (r && kap_owed_is_refused(r, h))
         return KAP_UNSENT_REFUSED;
-    if (!is_matched(match, v->ev))
+    if (kap_topic_explain_mismatch(v->topic, h, match, v->ev, mismatch))
         return KAP_UNSENT_MATCH;
     if (v->o && kap_inhibitors_hold(v->ts, v->ev))
         return KAP_UNSENT_INHIBITED;
@@ -44,7 +33,7 @@ struct contacts {
     void *ctx;
     const char *kind;
     enum kap_unsent_reason reason;
-    const char *match;
+    const char *mismatch;
 };
 
 static bool has_contacts(const struct kap_occurrence *o)
@@ -58,21 +47,22 @@ static bool has_contacts(const struct kap_occurrence *o)
 static void show_contact(void *ctx, struct kap_str contact)
 {
     const struct contacts *c = ctx;
-    c->fn(c->ctx,
-          &(struct kap_topic_receiver){ contact, c->kind, c->reason == KAP_UNSENT_MATCH ? c->match : "", c->reason });
+    c->fn(c->ctx, &(struct kap_topic_receiver){ contact, c->kind, c->mismatch, c->reason });
 }
 
 /* A handler that escalates alerts notifies by its contacts. Those that were notified have a time. */
 static void show_receiver(const struct view *v, const struct kap_handler *h, const char *match,
                           void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {
-    const enum kap_unsent_reason reason = reason_of(v, h, match);
+    KAP_AUTO_BUF struct kap_buf mismatch = { 0 };
+    const enum kap_unsent_reason reason = reason_of(v, h, match, &mismatch);
     const struct kap_schedules *e = &v->ts->schedules;
-    struct contacts c = { fn, ctx, h->type->kind, reason == KAP_UNSENT_NO_REASON ? KAP_UNSENT_TURN : reason, match };
+    struct contacts c = { fn, ctx, h->type->kind, reason == KAP_UNSENT_NO_REASON ? KAP_UNSENT_TURN : reason,
+                          kap_buf_str(&mismatch).p };
     if (h->type->escalates && e->contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->o)))
         e->contacts(e->ctx, *(const struct kap_str *)h->options, show_contact, &c);
     else
-        fn(ctx, &(struct kap_topic_receiver){ h->id, h->type->kind, match, reason });
+        fn(ctx, &(struct kap_topic_receiver){ h->id, h->type->kind, c.mismatch, reason });
 }
 
 static void each_receiver(const struct view *v, void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)

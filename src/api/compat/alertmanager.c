@@ -73,7 +73,8 @@ static enum kap_status add_receiver(struct kap_request *rq, struct kap_filter *f
     const struct kap_str receiver = kap_request_query(rq, "receiver");
     if (receiver.n == 0)
         return KAP_OK;
-    if (kap_matcher_make(KAP_STR("topic"), receiver, true, true, kap_request_arena(rq), &filter->v[filter->n++], err))
+    if (kap_matcher_make(KAP_STR(KAP_TOPIC_LABEL), receiver, true, true, kap_request_arena(rq), &filter->v[filter->n++],
+                         err))
         return kap_wrap(err, "failed to parse receiver param");
     return KAP_OK;
 }

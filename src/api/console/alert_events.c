@@ -19,6 +19,9 @@ static void list_events(void *ctx, struct kap_request *rq)
     struct kap_error err;
     if (!kap_query_page(rq, INT32_MAX, KAP_PAGE_ROWS, &q.offset, &q.limit))
         return;
+    if (q.limit == 0 && kap_request_query(rq, "limit").n)
+        kap_reply_header(rq, "X-Kapacitor-Warning",
+                         "limit=0 means the default number of rows here, and no rows in other lists");
     if (kap_alert_list(ctx, &q, kap_request_arena(rq), &list, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;

@@ -125,6 +125,8 @@ static bool read_list(struct kap_str list, bool (*read)(struct kap_str name, uns
 static bool read_state(struct kap_str name, unsigned *ret)
 {
     static const char *const names[] = { "free", "taken", "ended", "silenced" };
+    if (kap_str_is(name, "acknowledged") || kap_str_is(name, "unacknowledged"))
+        name = kap_str(name.p[0] == 'a' ? "taken" : "free");
     for (*ret = 0; *ret < KAP_COUNT(names); ++*ret)
         if (kap_str_is(name, names[*ret]))
             return true;

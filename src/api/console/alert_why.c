@@ -59,7 +59,7 @@ static void add_reason(const struct kap_topic_receiver *r, struct kap_str silenc
         [KAP_UNSENT_REFUSED] = "the endpoint has refused it: see the dead letters",
     };
     if (r->reason == KAP_UNSENT_MATCH)
-        kap_buf_addf(ret, "its match is %s", r->match);
+        kap_buf_adds(ret, r->mismatch);
     else if ((r->reason == KAP_UNSENT_NO_REASON || r->reason == KAP_UNSENT_TURN) && silences.n)
         kap_buf_add(ret, silences);
     else
@@ -109,6 +109,8 @@ static void show(struct kap_request *rq, const struct kap_api *api, const struct
     kap_json_member_str(&a.j, "id", alert->id);
     kap_json_member_cstr(&a.j, "level", kap_level_name(alert->level));
     kap_json_member_time(&a.j, "level-since", alert->level_ns);
+    if (silences.n)
+        kap_json_member_str(&a.j, "held-by", kap_buf_str(&silences));
     kap_json_key(&a.j, "receivers");
     kap_json_array(&a.j);
     for (size_t i = 0; i < alert->ntopics; i++) {

@@ -6,6 +6,7 @@ sources += files(
     'alert_incident.c',
     'alert_json.c',
     'alert_list.c',
+    'alert_route.c',
     'alert_select.c',
     'alert_take.c',
     'alert_why.c',

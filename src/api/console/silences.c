@@ -2,8 +2,11 @@
 #include "api/console/silence_preview.h"
 
 #include "alerts/silences/silences.h"
+#include "alerts/state/filter.h"
 #include "api/console/alert_select.h"
 #include "api/v1/resource.h"
+#include "base/duration.h"
+#include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
@@ -72,11 +75,48 @@ static void add_author(struct kap_request *rq, json_t *json)
         json_object_set_new(json, "author", json_stringn(user.p, user.n));
 }
 
+/* Replaces "filter" by matchers, which is how a silence is stored. */
+static enum kap_status expand_filter(json_t *json, struct kap_error *err)
+{
+    const json_t *text = json_object_get(json, "filter");
+    struct kap_alert_filter *filter;
+    if (!text)
+        return KAP_OK;
+    if (!json_is_string(text))
+        return kap_fail(err, KAP_EINVAL, "silence: \"filter\" must be a string");
+    KAP_TRY(kap_alert_filter_new(kap_json_text(text), &filter, err));
+    if (!json_object_get(json, "matchers"))
+        json_object_set_new(json, "matchers", json_array());
+    const enum kap_status st = kap_alert_filter_add_matchers(filter, json_object_get(json, "matchers"), err);
+    kap_alert_filter_free(filter);
+    json_object_del(json, "filter");
+    return st;
+}
+
+/* A duration counts from now if the start has passed. With a wrong date that would silence the present. */
+static enum kap_status check_range(const struct kap_silence *s, const json_t *json, int64_t now_ns,
+                                   struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf end = { 0 };
+    int64_t end_ns = s->expires_ns, duration_ns;
+    if (s->starts_ns && kap_duration_parse_influx(kap_json_get_str(json, "duration"), &duration_ns, NULL) == KAP_OK &&
+        __builtin_add_overflow(s->starts_ns, duration_ns, &end_ns))
+        return KAP_OK;
+    if (!s->starts_ns || end_ns > now_ns)
+        return KAP_OK;
+    kap_time_rfc3339nano(&end, end_ns);
+    return kap_fail(err, KAP_EINVAL, "silence: its end, %s, is in the past", end.p);
+}
+
 static enum kap_status make(const struct kap_api *api, json_t *json, struct kap_arena *arena, struct kap_silence *ret,
                             struct kap_error *err)
 {
     const int64_t now_ns = kap_clock_wall(api->clock);
     KAP_TRY(kap_silence_make(json, now_ns, ret, err));
+    if (check_range(ret, json, now_ns, err) != KAP_OK) {
+        kap_silence_done(ret);
+        return KAP_EINVAL;
+    }
     if (!ret->until_ok || ret->nalerts)
         return KAP_OK;
     const enum kap_status st = silence_name_alerts(api, ret, json, arena, err);
@@ -121,7 +161,10 @@ static void create_silence(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 400, "invalid silence json: %s", problem.p);
         return;
     }
-    if (preview)
+    struct kap_error err;
+    if (expand_filter(json, &err) != KAP_OK)
+        kap_reply_error(rq, 400, "%s", err.msg);
+    else if (preview)
         silence_preview(ctx, rq, json);
     else
         create(ctx, rq, json);

@@ -1,9 +1,9 @@
 #include "config/definitions/files.h"
 
-#include "base/duration.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/typed_time.h"
 #include "base/yaml.h"
 #include "alerts/handlers/handlers.h"
 #include "lang/pipeline/bind.h"
@@ -159,8 +159,7 @@ static void read_durations(json_t *tree)
     {
         int64_t ns;
         const struct kap_str text = kap_str(json_is_string(value) ? json_string_value(value) : "");
-        if (is_duration(type, key) &&
-            (kap_duration_parse_influx(text, &ns, NULL) == KAP_OK || kap_duration_parse_go(text, &ns, NULL) == KAP_OK))
+        if (is_duration(type, key) && kap_parse_typed_duration(text, &ns, NULL) == KAP_OK)
             json_object_set_new(options, key, json_integer(ns));
     }
 }

@@ -196,12 +196,23 @@ static enum kap_status drop(struct kap_topic_handlers *h, struct kap_str topic, 
     return kap_definitions_drop(h->definitions, KAP_DEFINITION_HANDLER, kap_buf_str(&key), err);
 }
 
+static bool had_always_end(struct kap_topic_handlers *h, const char *topic, const char *id)
+{
+    struct kap_handler_spec old;
+    if (kap_topic_handlers_get(h, kap_str(topic), kap_str(id), &old, NULL) != KAP_OK)
+        return false;
+    const bool had = old.rules.end == KAP_END_ALWAYS || !*old.match;
+    kap_handler_spec_done(&old);
+    return had;
+}
+
 /* Handlers that were there before always-end keep to their match. */
 static struct kap_handler_spec with_defaults(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
-                                             bool is_new)
+                                             const char *old_id)
 {
     struct kap_handler_spec ret = *spec;
-    if (is_new && ret.rules.end == KAP_END_UNSET && *ret.match && kap_topics_sends_incidents(h->topics, spec))
+    if (ret.rules.end == KAP_END_UNSET && *ret.match && kap_topics_sends_incidents(h->topics, spec) &&
+        (!old_id || had_always_end(h, spec->topic, old_id)))
         ret.rules.end = KAP_END_ALWAYS;
     return ret;
 }
@@ -209,8 +220,7 @@ static struct kap_handler_spec with_defaults(struct kap_topic_handlers *h, const
 static enum kap_status put(struct kap_topic_handlers *h, const struct kap_handler_spec *given, const char *old_id,
                            struct kap_error *err)
 {
-    const struct kap_handler_spec all = with_defaults(h, given, old_id == NULL),
-                                  *spec = &all; /* borrows from `given` */
+    const struct kap_handler_spec all = with_defaults(h, given, old_id), *spec = &all; /* borrows from `given` */
     const bool renamed = old_id && strcmp(old_id, spec->id) != 0;
     const enum kap_status st = kap_topics_check_handler(h->topics, spec, old_id == NULL || renamed, err);
     if (st == KAP_EEXIST && renamed)

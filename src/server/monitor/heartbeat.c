@@ -196,11 +196,11 @@ static bool call(struct kap_heartbeat *h)
     return false;
 }
 
-/* Handlers that refuse alerts are found by their dead letters. */
+/* Handlers that refuse alerts are found by their dead letters. An alert that matches no handler is no failure of the server. */
 static void note_unreached(void *ctx, const struct kap_unreached *u)
 {
     struct stuck *all = ctx;
-    if (u->why != KAP_UNREACHED_REFUSED && all->why.n == 0)
+    if (u->why != KAP_UNREACHED_REFUSED && u->why != KAP_UNREACHED_UNMATCHED && all->why.n == 0)
         kap_unreached_text(u, &all->why);
 }
 

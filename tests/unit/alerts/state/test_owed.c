@@ -228,6 +228,38 @@ WORLD_TEST(an_end_that_does_not_match_needs_always_end)
     SENT(w, "plain:CRITICAL always:CRITICAL always:OK");
 }
 
+WORLD_TEST(a_fallback_gets_what_no_other_handler_matches_and_its_end)
+{
+    define(w, "t", "a", "chat", "team", ", match: 'level() == CRITICAL AND changed()'");
+    define(w, "t", "b", "chat", "rest", ", fallback: true");
+    define(w, "t", "c", "pager", "page", ", fallback: true, match: 'level() >= WARNING'");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "team:CRITICAL");
+    raise_level(w, KAP_LEVEL_INFO);
+    raise_level(w, KAP_LEVEL_WARNING);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    change_leader(w);
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "rest:INFO rest:WARNING page:WARNING team:CRITICAL rest:OK page:OK");
+}
+
+WORLD_TEST(an_alert_that_no_handler_matches_is_unreached)
+{
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    UNREACHED(w, "");
+    define(w, "t", "a", "chat", "team", ", match: '\"team\" =~ /db/'");
+    UNREACHED(w, "no handler matches the open alert x in topic t");
+    silence(w, SILENCE);
+    UNREACHED(w, "");
+    advance(w, 6 * KAP_MINUTE);
+    raise_level(w, KAP_LEVEL_WARNING);
+    UNREACHED(w, "no handler matches the open alert x in topic t");
+    define(w, "t", "b", "chat", "later", ", match: 'level() == CRITICAL AND alertDuration() > 1h'");
+    UNREACHED(w, "");
+}
+
 WORLD_TEST(no_recoveries_sends_no_end)
 {
     add_handler(w, "pager", "");

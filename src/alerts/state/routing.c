@@ -1,0 +1,215 @@
+/* Fallback handlers, alerts that no handler matches, and the route of an imagined alert. */
+#include "alerts/state/routing.h"
+
+#include "alerts/notify/service.h"
+#include "alerts/state/table_internal.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "base/quarantine.h"
+
+static bool would_match(const struct kap_handler *h, const struct kap_event *ev)
+{
+    KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
+    return !h->match || (!kap_is_quarantined(&work) && kap_match_try_event(h->match, ev));
+}
+
+/* A handler with changed() is responsible for an alert also while its level stays the same. */
+static bool is_responsible(const struct kap_handler *h, const struct kap_event *ev)
+{
+    struct kap_event first = kap_event_borrow(ev);
+    first.previous = first.before = KAP_LEVEL_OK;
+    return !h->disabled && would_match(h, &first);
+}
+
+/* --- fallbacks --- */
+
+static const struct kap_handler *find_responsible(const struct kap_topic *t, const struct kap_event *ev)
+{
+    const struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
+        if (!h->rules.is_fallback && is_responsible(h, ev))
+            break;
+    return h;
+}
+
+/* Receipts decide about recoveries. A quiet one has no receipt, and only updates the state of other topics. */
+bool kap_topic_needs_fallback(const struct kap_topic *t, const struct kap_event *ev)
+{
+    return ev->level == KAP_LEVEL_OK ? ev->quiet : !find_responsible(t, ev);
+}
+
+bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_handler *h, const char *match,
+                                const struct kap_event *ev, struct kap_buf *out)
+{
+    const struct kap_handler *other = h->rules.is_fallback ? find_responsible(t, ev) : NULL;
+    if (other) {
+        kap_buf_addf(out, "it is a fallback, and %s matches", other->name->s);
+        return true;
+    }
+    if (would_match(h, ev))
+        return false;
+    kap_buf_addf(out, "its match is %s", match);
+    kap_match_write_values(h->match, ev, out);
+    return true;
+}
+
+/* --- alerts that no handler matches --- */
+
+static bool was_sent(const struct kap_occurrence *o)
+{
+    for (size_t i = 0; i < o->nreceipts; i++)
+        if (o->receipts[i].is_open && o->receipts[i].confirmed >= o->level)
+            return true;
+    return false;
+}
+
+/* A handler may wait on purpose until the alert is critical, or has lasted for some time. */
+static bool has_receiver(const struct kap_topic *t, const struct kap_event *ev, bool counts_publish)
+{
+    const struct kap_handler *h;
+    struct kap_event later = kap_event_borrow(ev), worse = kap_event_borrow(ev);
+    later.duration_ns = worse.duration_ns = INT64_MAX;
+    worse.level = KAP_LEVEL_CRITICAL;
+    for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
+        if ((counts_publish || !h->type->passes_states) &&
+            (is_responsible(h, ev) || is_responsible(h, &later) || is_responsible(h, &worse)))
+            return true;
+    return false;
+}
+
+/* A posted warning never becomes critical: its severity is one of the labels that identify it. */
+bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_occurrence *o, int64_t wall_ns)
+{
+    if (o->level < KAP_LEVEL_WARNING || !o->topic->ndefined || was_sent(o) || kap_rule_is_stopped(ts, o->rule))
+        return false;
+    for (size_t i = 0; i < o->topic->ndefined; i++)
+        if (!o->topic->defined[i].handler->match)
+            return false;
+    struct kap_event *ev = kap_row_event(o, kap_row_shown_bytes(ts, o));
+    const struct kap_occurrence *row;
+    ev->level = o->level;
+    bool is_unmatched = !ev->no_external && (o->level == KAP_LEVEL_CRITICAL || !kap_event_is_posted(ev));
+    for (size_t at = 0; is_unmatched && (row = kap_row_next_of_alert(ts, o, &at));)
+        is_unmatched = row->level == KAP_LEVEL_OK || !(kap_topic_is_anonymous(kap_sym_str(row->topic->name)) ||
+                                                       has_receiver(row->topic, ev, row == o));
+    is_unmatched = is_unmatched && !kap_owed_holds(ts, o, ev, wall_ns);
+    kap_event_unref(ev);
+    return is_unmatched;
+}
+
+/* --- the route of an imagined alert --- */
+
+struct route {
+    struct kap_topics *ts;
+    struct kap_event ev;
+    struct kap_json *j;
+    int64_t wall_ns;
+    const struct kap_topic **topics; /* that the event reaches, each once */
+    size_t ntopics, cap;
+    bool reaches_somebody;
+};
+
+struct kap_strings kap_handler_get_targets(const struct kap_handler *h)
+{
+    if (strcmp(h->type->kind, "publish") != 0)
+        return (struct kap_strings){ 0 };
+    return *(const struct kap_strings *)((const char *)h->options + h->type->props[0].offset);
+}
+
+static void add_topic(struct route *r, struct kap_str name)
+{
+    const struct kap_topic *t = kap_topics_find(r->ts, name);
+    if (!t)
+        return;
+    for (size_t i = 0; i < r->ntopics; i++)
+        if (r->topics[i] == t)
+            return;
+    KAP_GROW(r->topics, r->cap, r->ntopics + 1);
+    r->topics[r->ntopics++] = t;
+}
+
+/* False: nothing keeps the alert from a handler that matches it. */
+static bool explain_obstacle(const struct route *r, const struct kap_handler *h, struct kap_buf *out)
+{
+    const unsigned holds = kap_owed_holds(r->ts, NULL, &r->ev, r->wall_ns);
+    struct kap_handler_env env;
+    struct kap_error err;
+    kap_topics_env(r->ts, h->type, &env);
+    if (h->disabled)
+        kap_buf_adds(out, "disable-handlers contains its kind");
+    else if (kap_service_choose(h->type, h->options, &env, &err) != KAP_OK)
+        kap_buf_adds(out, err.msg);
+    else if (!kap_handler_is_on(h, r->wall_ns))
+        kap_buf_adds(out, "outside the hours of the handler");
+    else if ((holds & KAP_HELD_SILENCE) && !h->rules.ignores_silences)
+        kap_buf_adds(out, "a silence matches the alert");
+    return out->n > 0;
+}
+
+/* Appends "schedule ops: ann, then ben, eva". False: the schedule has nobody. */
+static bool name_people(const struct route *r, struct kap_str schedule, struct kap_buf *out)
+{
+    const struct kap_steps *steps = r->ts->schedules.steps ? kap_escalation_steps(r->ts, schedule, r->wall_ns) : NULL;
+    size_t n = 0;
+    kap_buf_addf(out, "schedule %.*s", KAP_STR_ARG(schedule));
+    for (size_t i = 0; steps && i < steps->n; i++)
+        for (size_t k = 0; k < steps->v[i].n; k++, n++)
+            kap_buf_addf(out, "%s%.*s", n == 0 ? ": " : k ? ", " : ", then ", KAP_STR_ARG(steps->v[i].v[k].id));
+    if (n == 0)
+        kap_buf_adds(out, steps ? " has nobody on call" : " does not exist");
+    return n > 0;
+}
+
+static void write_receiver(struct route *r, const struct kap_topic *t, const struct kap_handler *h, const char *match)
+{
+    KAP_AUTO_BUF struct kap_buf detail = { 0 };
+    const struct kap_strings targets = kap_handler_get_targets(h);
+    const bool is_notified = !kap_topic_explain_mismatch(t, h, match, &r->ev, &detail) &&
+                             !explain_obstacle(r, h, &detail) &&
+                             (!h->type->escalates || name_people(r, *(const struct kap_str *)h->options, &detail));
+    for (size_t i = 0; is_notified && i < targets.n; i++) {
+        kap_buf_addf(&detail, "%s%.*s", i ? ", " : "publishes to ", KAP_STR_ARG(targets.v[i]));
+        add_topic(r, targets.v[i]);
+    }
+    if (detail.n == 0 && h->rules.is_fallback)
+        kap_buf_adds(&detail, "no other handler matches");
+    r->reaches_somebody |= is_notified && !h->type->passes_states;
+    kap_json_object(r->j);
+    kap_json_member_str(r->j, "topic", r->ev.topic);
+    kap_json_member_str(r->j, "handler", h->id);
+    kap_json_member_cstr(r->j, "kind", h->type->kind);
+    kap_json_member_bool(r->j, "notified", is_notified);
+    kap_json_member_str(r->j, "detail", kap_buf_str(&detail));
+    kap_json_object_end(r->j);
+}
+
+void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, struct kap_json *j)
+{
+    struct route r = { .ts = ts, .ev = kap_event_borrow(ev), .j = j, .wall_ns = kap_clock_wall(ts->opts.clock) };
+    kap_json_key(j, "receivers");
+    kap_json_array(j);
+    kap_lock(&ts->lock);
+    add_topic(&r, ev->topic);
+    for (size_t i = 0; i < r.ntopics; i++) {
+        const struct kap_topic *t = r.topics[i];
+        r.ev.topic = kap_sym_str(t->name);
+        for (size_t k = 0; k < t->ninlines; k++)
+            write_receiver(&r, t, t->inlines[k], "");
+        for (size_t k = 0; k < t->ndefined; k++)
+            write_receiver(&r, t, t->defined[k].handler, t->defined[k].spec.match);
+    }
+    kap_unlock(&ts->lock);
+    kap_json_array_end(j);
+    kap_json_member_bool(j, "reaches-somebody", r.reaches_somebody);
+    kap_free(r.topics);
+}
+
+void kap_topics_each_spec(struct kap_topics *ts, struct kap_str topic,
+                          void (*fn)(void *ctx, const struct kap_handler_spec *spec), void *ctx)
+{
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    for (size_t i = 0; t && i < t->ndefined; i++)
+        fn(ctx, &t->defined[i].spec);
+    kap_unlock(&ts->lock);
+}
