@@ -651,6 +651,53 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/definitions/check:
+    post:
+      operationId: checkDefinitions
+      tags: [tasks]
+      summary: Validate definitions together with those of the server, and change nothing.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                tasks: {type: object, description: 'Definitions by ID, like the next four. A task that is null is the stored one.'}
+                templates: {type: object}
+                handlers: {type: object, description: By TOPIC/ID. Each has its topic and ID.}
+                people: {type: object}
+                schedules: {type: object}
+                complete: {type: array, items: {type: string}, description: Kinds of which no other definitions will exist.}
+                configures: {type: array, items: {type: string}, description: Sections of the configuration that will change.}
+      responses:
+        '200':
+          description: What was found. The server would refuse a definition with an error.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [findings]
+                properties:
+                  findings:
+                    type: array
+                    items:
+                      type: object
+                      required: [kind, id, severity, check, message]
+                      properties:
+                        kind: {type: string}
+                        id: {type: string}
+                        severity: {type: string, enum: [warning, error]}
+                        check:
+                          type: string
+                          enum: [script, invalid, match, no-recovery, dropped-tag, shared-id, no-handler, unknown-name, disabled, in-use]
+                        message: {type: string}
+                        line: {type: integer}
+                        character: {type: integer}
+                        tag: {type: string, description: Of dropped-tag.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/scripts/check:
     post:
       operationId: checkScript
@@ -1429,6 +1476,43 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/route/{topic}:
+    parameters:
+    - {$ref: '#/components/parameters/topic'}
+    get:
+      operationId: showRoute
+      tags: [alerts]
+      summary: Show who would be notified now of a new alert.
+      parameters:
+      - name: label
+        in: query
+        description: TAG=VALUE, field.NAME=VALUE, or a value of level (CRITICAL by default), task, event or measurement.
+        schema: {type: array, items: {type: string}}
+      responses:
+        '200':
+          description: The handlers of the topic, and of those that the alert is published to.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [level, receivers, reaches-somebody]
+                properties:
+                  level: {type: string}
+                  reaches-somebody: {type: boolean}
+                  receivers:
+                    type: array
+                    items:
+                      type: object
+                      required: [topic, handler, kind, notified, detail]
+                      properties:
+                        topic: {type: string}
+                        handler: {type: string}
+                        kind: {type: string}
+                        notified: {type: boolean}
+                        detail: {type: string, description: 'Why it is not notified, or the people of its schedule.'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/why/{topic}/{event}:
     parameters:
     - {$ref: '#/components/parameters/topic'}
@@ -1452,6 +1536,7 @@ paths:
                   id: {type: string}
                   level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
                   level-since: {type: string, format: date-time}
+                  held-by: {type: string, description: Its silences and acknowledgements.}
                   receivers:
                     type: array
                     items:
@@ -2013,6 +2098,7 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
   /kapacitor/v1/oncall/schedules/{schedule}/shifts:
     parameters:
     - {name: schedule, in: path, required: true, schema: {type: string}}
@@ -4072,6 +4158,7 @@ components:
       required: [from, to, points, source, long, rules, alerts, left-out]
       properties:
         from: {type: string, format: date-time}
+        data-from: {type: string, format: date-time, description: 'The first point, if it is much later than from.'}
         shortened-from: {type: string, format: date-time, description: 'The beginning that was asked for, if the range was too long.'}
         to: {type: string, format: date-time}
         points: {type: integer}
@@ -4272,6 +4359,8 @@ components:
       type: object
       required: [id, kind]
       properties:
+        always-end: {type: boolean}
+        fallback: {type: boolean, description: It gets only alerts that no other handler of the topic matches.}
         id: {type: string}
         kind: {type: string}
         match: {type: string, description: A lambda over the event.}
@@ -4285,6 +4374,8 @@ components:
         kind: {type: string}
         options: {type: object, nullable: true}
         match: {type: string}
+        always-end: {type: boolean}
+        fallback: {type: boolean}
     JsonPatch:
       type: array
       items:
@@ -4300,6 +4391,7 @@ components:
     SilenceDefinition:
       type: object
       properties:
+        filter: {type: string, description: As in the list of alerts. It is stored as matchers.}
         id: {type: string}
         topic: {type: string}
         event: {type: string}

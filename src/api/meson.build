@@ -1,4 +1,5 @@
 subdir('compat')
 subdir('console')
 subdir('http')
+subdir('validation')
 subdir('v1')

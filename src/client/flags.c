@@ -92,6 +92,28 @@ enum kap_status kap_flags_take(const struct kap_flag *flags, char **args, size_t
     return KAP_OK;
 }
 
+enum kap_status kap_flags_take_shared(const struct kap_flag *shared, const struct kap_flag *own, char **args, size_t *n,
+                                      struct kap_error *err)
+{
+    size_t kept = 0;
+    for (size_t i = 0, words; i < *n; i += words) {
+        const char *name = args[i][0] == '-' ? args[i] + (args[i][1] == '-' ? 2 : 1) : "";
+        const size_t length = strcspn(name, "=");
+        const struct kap_flag *of_command = own ? find(own, name, length) : NULL;
+        const struct kap_flag *f = of_command ? of_command : find(shared, name, length);
+        const bool takes_next = f && f->kind != KAP_FLAG_BOOL && !name[length] && i + 1 < *n;
+        words = strcmp(args[i], "--") == 0 ? *n - i : takes_next ? 2 : 1;
+        if (f && !of_command) {
+            KAP_TRY(kap_flags_parse(shared, args + i, words, &words, err));
+        } else {
+            memmove(args + kept, args + i, words * sizeof *args);
+            kept += words;
+        }
+    }
+    *n = kept;
+    return KAP_OK;
+}
+
 void kap_flags_print(const struct kap_flag *flags, struct kap_buf *out)
 {
     for (; flags->kind != KAP_FLAG_END; flags++)

@@ -33,6 +33,9 @@ enum kap_status kap_flags_parse(const struct kap_flag *flags, char **args, size_
                                 struct kap_error *err);
 /* Flags between and behind the other words as well: what is left of args[0..*n) is moved to its front. "--" ends them. */
 enum kap_status kap_flags_take(const struct kap_flag *flags, char **args, size_t *n, struct kap_error *err);
+/* Takes only the `shared` flags out of args[0..*n). The `own` flags of a command, which may be NULL, stay with their values. */
+enum kap_status kap_flags_take_shared(const struct kap_flag *shared, const struct kap_flag *own, char **args, size_t *n,
+                                      struct kap_error *err);
 /* Two lines for each flag, for help texts. */
 void kap_flags_print(const struct kap_flag *flags, struct kap_buf *out);
 /* "1", "t", "true", ..: as Go reads booleans. */

@@ -492,6 +492,34 @@ void kap_format_topic(const json_t *topic, const json_t *events, const json_t *h
     event_table(events, out);
 }
 
+/* The settings that Kapacitor 1.x lacks have a line only if they are set. */
+static void add_handler_settings(const json_t *handler, struct kap_buf *out)
+{
+    static const char *const settings[][2] = { { "fallback", "Fallback" },
+                                               { "deliver", "Deliver" },
+                                               { "hours", "Hours" },
+                                               { "zone", "Zone" },
+                                               { "repeat", "Repeat" },
+                                               { "always-end", "Always end" },
+                                               { "ignore-silences", "Ignore silences" },
+                                               { "concurrency", "Concurrency" },
+                                               { "rate-limit", "Rate limit" } };
+    for (size_t i = 0; i < KAP_COUNT(settings); i++) {
+        const json_t *v = json_object_get(handler, settings[i][0]);
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        if (strcmp(settings[i][0], "repeat") == 0)
+            kap_duration_format_influx(&text, json_integer_value(v));
+        else if (json_is_number(v))
+            kap_buf_addf(&text, "%g", json_number_value(v));
+        else
+            kap_buf_adds(&text, json_is_true(v) ? "true" : json_is_false(v) ? "false" : kap_json_text(v).p);
+        for (size_t k = 0; k < json_array_size(v); k++)
+            kap_buf_addf(&text, "%s%s", k ? ", " : "", kap_json_text(json_array_get(v, k)).p);
+        if (v)
+            line(out, settings[i][1], kap_buf_str(&text).p);
+    }
+}
+
 void kap_format_topic_handler(const char *topic, const json_t *handler, struct kap_buf *out)
 {
     char *options = json_dumps(json_object_get(handler, "options"), JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS);
@@ -500,6 +528,7 @@ void kap_format_topic_handler(const char *topic, const json_t *handler, struct k
     line(out, "Kind", kap_json_get_cstr(handler, "kind"));
     line(out, "Match", kap_json_get_cstr(handler, "match"));
     line(out, "Options", options ? options : "null");
+    add_handler_settings(handler, out);
     free(options);
 }
 

@@ -45,10 +45,18 @@ static void add_head(struct kap_buf *out, const json_t *r)
     int64_t from_ns = 0, to_ns = 0;
     (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(r, "from")), &from_ns, NULL);
     (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(r, "to")), &to_ns, NULL);
-    add_range(out, from_ns, to_ns);
+    int64_t data_ns = from_ns;
+    if (json_object_get(r, "data-from"))
+        (void)kap_time_parse_rfc3339(kap_json_get_str(r, "data-from"), &data_ns, NULL);
+    add_range(out, data_ns, to_ns);
     kap_buf_adds(out, ", ");
     add_large(out, kap_json_get_int(r, "points"));
     kap_buf_addf(out, " points of %s\n", kap_json_get_cstr(r, "source"));
+    if (data_ns != from_ns) {
+        kap_buf_adds(out, "There are data only for this part of ");
+        add_range(out, from_ns, to_ns);
+        kap_buf_addc(out, '\n');
+    }
     if (kap_json_get_int(r, "bad-lines"))
         kap_buf_addf(out, "%lld lines could not be read\n", kap_json_get_int(r, "bad-lines"));
 }

@@ -86,7 +86,10 @@ static enum kap_status server_says(long status, const struct kap_buf *answer, st
     const enum kap_status st = status == 404 ? KAP_ENOTFOUND : status == 400 ? KAP_EINVAL : KAP_EIO;
     json_t *json = json_loadb(answer->n ? answer->p : "", answer->n, 0, NULL);
     const char *text = json_string_value(json_object_get(json, "error"));
-    if (text)
+    if (text && status == 401 && strstr(text, "unable to parse authentication credentials"))
+        kap_fail(err, st,
+                 "the server requires a login: set KAPACITOR_URL or -url to http://USER:PASSWORD@HOST:PORT (%s)", text);
+    else if (text)
         kap_fail(err, st, "%s", text);
     else if (answer->n > 0)
         kap_fail(err, st, "%.*s", KAP_STR_ARG(kap_http_words(kap_buf_str(answer))));
@@ -197,6 +200,8 @@ static size_t receive_header(char *p, size_t size, size_t n, void *ctx)
     static const char name[] = "X-Kapacitor-Warning:";
     const struct kap_str line = kap_strn(p, size * n);
     (void)ctx;
+    if (kap_str_has_prefix(line, KAP_STR("X-Kapacitor-Warning: validation: ")))
+        return line.n; /* Commands ask for these when all their definitions are in place. */
     if (line.n > sizeof name && strncasecmp(line.p, name, sizeof name - 1) == 0)
         fprintf(stderr, "Warning: %.*s\n",
                 KAP_STR_ARG(kap_str_trim(kap_strn(line.p + sizeof name - 1, line.n - sizeof name + 1))));

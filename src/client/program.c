@@ -4,6 +4,7 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/typed_time.h"
 
 #include <stdio.h>
 #include <termios.h>
@@ -68,21 +69,13 @@ bool kap_program_ask(const char *question, char *ret, size_t size)
 enum kap_status kap_program_time(const char *flag, const char *text, int64_t now_ns, int64_t *ret,
                                  struct kap_error *err)
 {
-    enum { HOUR_CHARS = 5, DAY_CHARS = 10, MINUTE_CHARS = 16, SECOND_CHARS = 19 };
+    enum { HOUR_CHARS = 5 };
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
     const size_t n = strlen(text);
     if (n == HOUR_CHARS)
         kap_time_format(&whole, now_ns, KAP_STR("2006-01-02T"));
     kap_buf_adds(&whole, text);
-    if (n == DAY_CHARS)
-        kap_buf_adds(&whole, "T00:00:00Z");
-    else if (n == HOUR_CHARS || n == MINUTE_CHARS)
-        kap_buf_adds(&whole, ":00Z");
-    else if (n == SECOND_CHARS)
-        kap_buf_adds(&whole, "Z");
-    if (n > DAY_CHARS && whole.p[DAY_CHARS] == ' ')
-        whole.p[DAY_CHARS] = 'T';
-    if (kap_time_parse_rfc3339(kap_buf_str(&whole), ret, NULL) != KAP_OK)
+    if (!kap_parse_typed_time(kap_buf_str(&whole), NULL, ret))
         return kap_fail(err, KAP_EINVAL,
                         "-%s: \"%s\" is no time: use 14:30, 2026-12-20, \"2026-12-20 14:30\" or 2026-12-20T14:30:00Z",
                         flag, text);

@@ -53,8 +53,11 @@ static enum kap_status make_handler(const struct kap_oncall *o, struct person *p
     spec.id = id;
     if (spec.rules.deliver == KAP_DELIVER_BY_KIND && type->deliver < KAP_DELIVER_NEWEST)
         spec.rules.deliver = KAP_DELIVER_NEWEST;
-    kap_topics_env(o->opts.topics, type, &env);
-    return kap_handler_new(type, &spec, &env, &c->handler, err);
+    if (spec.rules.is_fallback)
+        return kap_fail(err, KAP_EINVAL, "only a handler of a topic can be a fallback");
+    if (o)
+        kap_topics_env(o->opts.topics, type, &env);
+    return kap_handler_new(type, &spec, o ? &env : NULL, &c->handler, err);
 }
 
 /* A contact is written as the definition of a handler, without topic and ID. */
@@ -142,6 +145,17 @@ static enum kap_status read_person(const struct kap_oncall *o, const json_t *jso
         return kap_wrap(err, "person");
     }
     *ret = p;
+    return KAP_OK;
+}
+
+enum kap_status kap_oncall_check_person(const json_t *json, void (*fn)(void *ctx, const struct kap_handler *contact),
+                                        void *ctx, struct kap_error *err)
+{
+    struct person *p = NULL;
+    KAP_TRY(read_person(NULL, json, &p, err));
+    for (size_t i = 0; p && i < p->n; i++)
+        fn(ctx, p->contacts[i].handler);
+    free_person(p);
     return KAP_OK;
 }
 
@@ -461,6 +475,63 @@ json_t *kap_oncall_get(struct kap_oncall *o, enum kap_oncall_kind kind, struct k
     return json;
 }
 
+static bool is_among(const struct kap_oncall *o, struct kap_people people, const struct person *person)
+{
+    for (size_t i = 0; i < people.n; i++)
+        if (oncall_person(o, people.v[i]) == person)
+            return true;
+    return false;
+}
+
+/* Past entries of a calendar do not count, as they are rarely removed. */
+static bool names_person(const struct plan *p, const struct person *person, int64_t now_ns)
+{
+    const struct kap_duties calendar = oncall_calendar_of(p);
+    bool names = false;
+    for (size_t i = 0; i < p->schedule->nrotations; i++)
+        names |= is_among(p->owner, p->schedule->rotations[i].people, person);
+    for (size_t i = 0; i < p->schedule->nsteps; i++)
+        names |= is_among(p->owner, p->schedule->steps[i].people, person);
+    for (size_t i = 0; i < calendar.n; i++)
+        names |= calendar.v[i].to_ns > now_ns && kap_str_eq(calendar.v[i].person, person->id);
+    return names;
+}
+
+enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id, bool with_schedules,
+                                         struct kap_error *err)
+{
+    const int64_t now_ns = kap_clock_wall(o->opts.clock);
+    KAP_AUTO_BUF struct kap_buf users = { 0 };
+    struct kap_str name;
+    void *p;
+    kap_lock(&o->lock);
+    const struct person *person = kap_map_get(o->people, id);
+    for (size_t i = 0; person && with_schedules && kap_map_next(o->schedules, &i, &name, &p);)
+        if (names_person(p, person, now_ns))
+            kap_buf_addf(&users, "%sschedule %.*s", users.n ? ", " : "", KAP_STR_ARG(name));
+    for (size_t i = 0; person && kap_map_next(o->overrides, &i, &name, &p);) {
+        const struct override *v = p;
+        if (v->duty.to_ns > now_ns && kap_map_get(o->schedules, v->schedule) &&
+            oncall_person(o, v->duty.person) == person)
+            kap_buf_addf(&users, "%soverride %.*s", users.n ? ", " : "", KAP_STR_ARG(name));
+    }
+    kap_unlock(&o->lock);
+    return users.n ? kap_fail(err, KAP_ESTATE, "%.*s cannot be removed while named by %s", KAP_STR_ARG(id), users.p)
+                   : KAP_OK;
+}
+
+json_t *kap_oncall_list_ids(struct kap_oncall *o, enum kap_oncall_kind kind)
+{
+    const struct kap_map *const maps[KAP_ONCALL_KINDS] = { o->people, o->schedules, o->overrides };
+    json_t *ids = json_object();
+    struct kap_str id;
+    kap_lock(&o->lock);
+    for (size_t i = 0; kap_map_next(maps[kind], &i, &id, NULL);)
+        json_object_setn_new(ids, id.p, id.n, json_true());
+    kap_unlock(&o->lock);
+    return ids;
+}
+
 enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
                                 struct kap_error *err)
 {
@@ -469,6 +540,8 @@ enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind,
     json_decref(old);
     if (!old)
         return kap_fail(err, KAP_ENOTFOUND, "there is no %s \"%.*s\"", kind_names[kind], KAP_STR_ARG(id));
+    if (kind == KAP_ONCALL_PERSON)
+        KAP_TRY(kap_oncall_check_removal(o, id, true, err));
     key_of(kind, id, &key);
     return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
 }

@@ -28,7 +28,14 @@ enum kap_oncall_kind { KAP_ONCALL_PERSON, KAP_ONCALL_SCHEDULE, KAP_ONCALL_OVERRI
  * KAP_EDENIED: it uses programs or files of the server beyond `right`. */
 enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
                                enum kap_host_right right, struct kap_buf *ret_id, struct kap_error *err);
-/* KAP_ENOTFOUND: there is none. */
+/* Validates a person without a server, and calls fn with each contact. */
+enum kap_status kap_oncall_check_person(const json_t *json, void (*fn)(void *ctx, const struct kap_handler *contact),
+                                        void *ctx, struct kap_error *err);
+/* KAP_ESTATE: a schedule, or an override that is not over, names this person. */
+enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id, bool with_schedules,
+                                         struct kap_error *err);
+json_t *kap_oncall_list_ids(struct kap_oncall *o, enum kap_oncall_kind kind); /* the keys of an object; the caller's */
+/* KAP_ENOTFOUND: there is none. KAP_ESTATE: it is a person who is still named. */
 enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
                                 struct kap_error *err);
 /* The definition; NULL: there is none. The caller's. */

@@ -4,6 +4,7 @@
  * version 7 (RFC 9562). The key "made" is needed only where the user has chosen the ID and the order matters. */
 #include "oncall/impl.h"
 
+#include "base/typed_time.h"
 #include "oncall/read.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -126,18 +127,12 @@ static void set_id(json_t *json, int64_t made_ms)
         json_sprintf("%08" PRIx64 "-%04" PRIx64 "-7%s", made_ms >> 16, made_ms & 0xffff, random + VERSION + 1));
 }
 
-/* "2027-01-04 18:00" and "2027-01-04" are times of the clocks in the schedule's zone. Other forms stay as they are. */
+/* "2027-01-04 18:00" and "2027-01-04" are times of the clocks in the schedule's zone. */
 static void complete_time(const struct kap_tz *tz, json_t *json, const char *key)
 {
-    enum { DAY = 10, MINUTE = 16 };
-    const struct kap_str text = kap_on_call_text(json_object_get(json, key));
-    char whole[32];
-    int64_t local_ns;
-    if (text.n != DAY && text.n != MINUTE)
-        return;
-    snprintf(whole, sizeof whole, "%s%s:00Z", text.p, text.n == DAY ? "T00:00" : "");
-    if (strlen(text.p) == text.n && kap_time_parse_rfc3339(kap_str(whole), &local_ns, NULL) == KAP_OK)
-        kap_json_set_time(json, key, kap_instant_ns(kap_tz_to_utc(tz, local_ns / KAP_S, KAP_TZ_REACHED)));
+    int64_t time_ns;
+    if (kap_parse_typed_time(kap_on_call_text(json_object_get(json, key)), tz, &time_ns))
+        kap_json_set_time(json, key, time_ns);
 }
 
 /* The new one is later than all that it overlaps, also if the clock of another member is ahead. */
@@ -179,6 +174,8 @@ static enum kap_status complete(const struct kap_oncall *o, json_t *json, int64_
         st = kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(v->schedule));
     else if (!oncall_person(o, v->duty.person))
         st = kap_fail(err, KAP_ENOTFOUND, "there is no person \"%.*s\"", KAP_STR_ARG(v->duty.person));
+    else if (v->duty.to_ns <= now_ns)
+        st = kap_fail(err, KAP_EINVAL, "override: its end, %s, is in the past", kap_json_get_cstr(json, "to"));
     else
         add_age(o, v, has_own_id, now_ns, json);
     kap_arena_free(v->arena);

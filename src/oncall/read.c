@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/typed_time.h"
 #include "base/yaml.h"
 #include "config/definitions/definitions.h"
 
@@ -80,7 +81,7 @@ enum kap_status kap_on_call_read_id(const json_t *v, struct kap_arena *arena, st
 enum kap_status kap_on_call_read_after(const json_t *v, int64_t *ret_ns, struct kap_error *err)
 {
     *ret_ns = 0;
-    if (v && (kap_duration_parse_go(kap_on_call_text(v), ret_ns, err) != KAP_OK || *ret_ns < 0))
+    if (v && (kap_parse_typed_duration(kap_on_call_text(v), ret_ns, err) != KAP_OK || *ret_ns < 0))
         return kap_fail(err, KAP_EINVAL, "\"after\" must be a duration like \"5m\"");
     return KAP_OK;
 }

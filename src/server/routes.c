@@ -1,6 +1,7 @@
 #include "server/routes.h"
 
 #include "api/v1/resource.h"
+#include "api/v1/validation.h"
 #include "cluster/membership/cluster_api.h"
 #include "server/audit/audit.h"
 #include "server/backup.h"
@@ -36,6 +37,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_incidents,
                                             kap_routes_oncall,
                                             kap_routes_alert_why,
+                                            kap_routes_alert_route,
                                             kap_routes_answers,
                                             kap_routes_handler_kinds,
                                             kap_routes_handler_test,
@@ -55,6 +57,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_replays,
                                             kap_routes_backtests,
                                             kap_routes_scripts,
+                                            kap_routes_validation,
                                             kap_routes_data,
                                             kap_routes_input,
                                             kap_routes_dead_letters,

@@ -1,5 +1,6 @@
 #include "tasks/files.h"
 
+#include "base/yaml.h"
 #include "lang/tick/tick.h"
 #include "tasks/dbrp.h"
 
@@ -41,4 +42,16 @@ enum kap_status kap_task_file_read(struct kap_str text, json_t **ret, struct kap
     else
         json_decref(tree);
     return st;
+}
+
+bool kap_task_file_is_test(const char *path, struct kap_str text)
+{
+    json_t *tree = NULL;
+    struct kap_error ignored; /* The reader of tasks reports it. */
+    if ((!kap_str_has_extension(kap_str(path), ".test.yaml") && !kap_str_has_extension(kap_str(path), ".test.yml")) ||
+        kap_yaml_read(text, NULL, &tree, &ignored) != KAP_OK)
+        return false;
+    const bool is_test = json_object_get(tree, "cases") != NULL;
+    json_decref(tree);
+    return is_test;
 }

@@ -8,5 +8,7 @@
 enum kap_status kap_task_file_read(struct kap_str text, json_t **ret, struct kap_error *err);
 /* Says what is wrong with values of vars, of which the API says "invalid JSON" only. */
 enum kap_status kap_vars_check(const json_t *vars, struct kap_error *err);
+/* Whether the file is for `kapacitor test`, and not the definition of a task whose ID ends with ".test". */
+bool kap_task_file_is_test(const char *path, struct kap_str text);
 
 #endif

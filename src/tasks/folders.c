@@ -116,6 +116,8 @@ static enum kap_status take_task_file(void *tasks, const struct kap_definition_f
                                       struct kap_error *err)
 {
     json_t *tree = NULL;
+    if (kap_task_file_is_test(f->path, f->text))
+        return KAP_OK;
     KAP_TRY(kap_task_file_read(f->text, &tree, err));
     json_object_del(tree, "id"); /* the file's name is */
     const enum kap_status st = define(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);

@@ -28,6 +28,9 @@ struct kap_definition {
     int64_t run_ns;          /* when it was started or reloaded last: the run of its events on every member */
     bool reloading;          /* this run began with a reload, or the next one will: the state is kept */
     struct kap_str versions; /* packed: see versions.c. Of tasks only */
+    /* See outlines.c. Both are set once, under the table's lock. */
+    _Atomic bool is_outlined;
+    struct kap_task_outline *outline;
 };
 
 struct kap_log_mark { /* the input log at the time of a checkpoint: see struct kap_input_log_stats */

@@ -8,6 +8,7 @@ sources += files(
     'fill.c',
     'folders.c',
     'load.c',
+    'outlines.c',
     'parked.c',
     'positions.c',
     'postponing.c',

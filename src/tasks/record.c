@@ -3,6 +3,7 @@
 
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "stream/nodes/alert_outline.h"
 
 static struct kap_definition *new_definition(struct kap_arena *arena)
 {
@@ -30,6 +31,7 @@ void kap_definition_unref(struct kap_definition *d)
     if (d == NULL || --d->refs > 0)
         return;
     kap_tick_vars_done(&d->vars);
+    kap_task_outline_free(d->outline);
     kap_arena_free(d->arena); /* the definition with it */
 }
 

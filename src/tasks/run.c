@@ -7,6 +7,7 @@
 #include "stream/engine/recovery.h"
 #include "stream/runtime/point_set.h"
 #include "tasks/checkpoint.h"
+#include "tasks/outlines.h"
 
 #include <stdatomic.h>
 
@@ -48,8 +49,10 @@ static void release_recovery(void *recovery)
 
 enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err)
 {
-    if (t->opt.engine == NULL || !t->started || !kap_tasks_is_placed(t, def->id))
+    if (t->opt.engine == NULL || !t->started)
         return KAP_OK;
+    if (!kap_tasks_is_placed(t, def->id)) /* The user who enables it here is told why it fails elsewhere. */
+        return t->request && def->type == KAP_TASK_BATCH ? kap_tasks_check_queries(t, def, err) : KAP_OK;
     kap_tasks_unpark(t, def);
     const struct kap_task_begin from = { .held.recovery = kap_recovery_ref(t->recovery),
                                          .is_restart = t->restarts,

@@ -54,6 +54,9 @@ unit_tests = {
         'patch',
         'problems',
     ],
+    'api/validation': [
+        'validation',
+    ],
     'base': [
         'activity',
         'authorities',

@@ -1,6 +1,7 @@
 /* /oncall: who is on call; people, schedules and overrides. */
 #include "oncall/oncall.h"
 
+#include "api/v1/validation.h"
 #include "oncall/read.h"
 #include "oncall/calendar_source.h"
 #include "api/v1/resource.h"
@@ -141,6 +142,8 @@ static void put(const struct kap_api *api, struct kap_request *rq, enum kap_onca
         kap_reply_failure(rq, err.status, &err);
         return;
     }
+    if (kind != KAP_ONCALL_OVERRIDE)
+        kap_reply_findings(rq, kap_api_validate(api, folders[kind], kap_buf_str(&id), json_incref(json)));
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_str(&j, "id", kap_buf_str(&id));
@@ -177,6 +180,8 @@ static void drop(void *ctx, struct kap_request *rq)
         return;
     if (kap_oncall_drop(api->oncall, kind, id, &err) == KAP_OK)
         kap_reply(rq, 204);
+    else if (err.status == KAP_ESTATE)
+        kap_reply_error(rq, 409, "%s", err.msg);
     else
         kap_reply_failure(rq, err.status, &err);
 }

@@ -38,6 +38,7 @@ sources += files(
     'tasks.c',
     'topics.c',
     'users.c',
+    'validation.c',
     'vars.c',
     'write.c',
 )

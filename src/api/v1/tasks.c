@@ -3,7 +3,9 @@
 #include "api/v1/proxy.h"
 #include "api/v1/proxy_rpc.h"
 #include "api/v1/resource.h"
+#include "api/v1/validation.h"
 #include "base/actor.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "stream/engine/outputs.h"
 #include "stream/runtime/stats.h"
@@ -49,6 +51,18 @@ static bool has_id(struct kap_request *rq, const char *what)
 }
 
 /* --- tasks --- */
+
+/* The response to a change is the task, whose ID the server may have chosen. */
+static void answer_change(const struct kap_api *api, struct kap_request *rq, enum kap_status st,
+                          const struct kap_error *err)
+{
+    const struct kap_str shown = kap_buf_str(kap_request_out(rq));
+    json_t *task = st == KAP_OK ? json_loadb(shown.p, shown.n, 0, NULL) : NULL;
+    if (task)
+        kap_reply_findings(rq, kap_api_validate(api, "tasks", kap_json_get_str(task, "id"), json_null()));
+    json_decref(task);
+    answer(rq, st, err);
+}
 
 static bool is_asked_for(const struct kap_task_view *view, const char *field)
 {
@@ -96,7 +110,8 @@ static void create_task(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     const struct kap_task_author author = author_of(rq);
     struct kap_error err;
-    answer(rq, kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err), &err);
+    answer_change(api, rq, kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err),
+                  &err);
 }
 
 /* While the task does not run, a replay of it has the endpoints. False: none runs. */
@@ -212,7 +227,7 @@ static void update_task(void *ctx, struct kap_request *rq)
     if (st == KAP_ESTATE && out->n > 0) /* the newer version */
         kap_reply_body(rq, 409, NULL);
     else
-        answer(rq, st, &err);
+        answer_change(api, rq, st, &err);
 }
 
 static void delete_task(void *ctx, struct kap_request *rq)

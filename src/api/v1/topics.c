@@ -4,6 +4,7 @@
 #include "alerts/state/topics.h"
 #include "api/v1/patch.h"
 #include "api/v1/segments.h"
+#include "api/v1/validation.h"
 #include "base/mem.h"
 #include "cluster/alerts/alerts_api.h"
 #include "config/definitions/handlers.h"
@@ -129,9 +130,16 @@ static void show(void *ctx, struct kap_request *rq)
 
 /* --- handlers --- */
 
-static void show_spec(struct kap_request *rq, const struct kap_handler_spec *spec)
+static void show_spec(const struct kap_api *api, struct kap_request *rq, const struct kap_handler_spec *spec)
 {
+    KAP_AUTO_FREE char *key = kap_asprintf("%s/%s", spec->topic, spec->id);
+    struct kap_json_tree tree;
     struct kap_json j;
+    kap_json_tree_init(&j, &tree);
+    kap_handler_spec_json(spec, &j);
+    json_t *body = kap_json_tree_done(&j);
+    json_object_set_new(body, "topic", json_string(spec->topic));
+    kap_reply_findings(rq, kap_api_validate(api, "handlers", kap_str(key), body));
     kap_reply_json(rq, &j);
     kap_handler_spec_json(spec, &j);
     kap_reply_body(rq, 200, NULL);
@@ -183,7 +191,7 @@ static void put_spec(const struct kap_api *api, struct kap_request *rq, struct k
         return;
     }
     if (kap_topic_handlers_put(api->handlers, spec, old_id, &err) == KAP_OK)
-        show_spec(rq, spec);
+        show_spec(api, rq, spec);
     else
         kap_reply_error(rq, 500, "failed to %s handler: %s", old_id ? "update" : "create", err.msg);
     kap_handler_spec_done(spec);

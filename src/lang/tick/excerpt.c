@@ -1,4 +1,6 @@
 #include "base/buf.h"
+#include "lang/lambda/regex.h"
+#include "lang/tick/lex.h"
 #include "lang/tick/tick.h"
 
 #include <stdio.h>
@@ -34,6 +36,27 @@ static bool find_place(const char *message, int *line, int *character)
         *line = l;
         *character = c;
         return true;
+    }
+    return false;
+}
+
+/* The reference's message about an invalid regular expression has no place. The parser stops at the first such one. */
+static bool find_invalid_regex(struct kap_str script, const char *message, int *line, int *character)
+{
+    if (!strstr(message, "parser: error parsing regexp"))
+        return false;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_lexer lexer;
+    kap_lexer_init(&lexer, script, arena);
+    while (!lexer.done) {
+        const struct kap_token t = kap_lexer_next(&lexer);
+        struct kap_regex *regex = NULL;
+        if (t.type == KAP_TOKEN_REGEX && kap_regex_new(kap_strn(t.text.p + 1, t.text.n - 2), &regex, NULL) != KAP_OK) {
+            *line = t.line;
+            *character = t.character;
+            return true;
+        }
+        kap_regex_unref(regex);
     }
     return false;
 }
@@ -124,8 +147,9 @@ void kap_tick_find_mistake(struct kap_str script, const char *message, const str
 {
     struct kap_str line;
     *ret = (struct kap_tick_mistake){ .line = hint->line, .character = hint->character };
-    if ((!find_place(message, &ret->line, &ret->character) && ret->line == 0) || !find_line(script, ret->line, &line) ||
-        ret->character < 1 || (size_t)ret->character > line.n + 1) {
+    if ((!find_invalid_regex(script, message, &ret->line, &ret->character) &&
+         !find_place(message, &ret->line, &ret->character) && ret->line == 0) ||
+        !find_line(script, ret->line, &line) || ret->character < 1 || (size_t)ret->character > line.n + 1) {
         ret->line = ret->character = 0;
         return;
     }
@@ -153,8 +177,9 @@ bool kap_tick_error_excerpt(struct kap_buf *out, struct kap_str script, const ch
 {
     int line = hint ? hint->line : 0, character = hint ? hint->character : 0;
     struct kap_str text;
-    if ((!find_place(message, &line, &character) && line == 0) || !find_line(script, line, &text) ||
-        (size_t)character > text.n + 1)
+    if ((!find_invalid_regex(script, message, &line, &character) && !find_place(message, &line, &character) &&
+         line == 0) ||
+        !find_line(script, line, &text) || (size_t)character > text.n + 1)
         return false;
     size_t from = 0;
     const size_t at = (size_t)character - 1;

@@ -364,6 +364,21 @@ static const struct kap_node_run run = {
     .counters = counters,
 };
 
+static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+{
+    static const char *const consistencies[] = { "", "any", "one", "quorum", "all" };
+    const struct config *c = node->config;
+    if (c->precision.n && kap_line_precision(c->precision) <= 0)
+        return kap_fail(err, KAP_EINVAL,
+                        "unknown precision '%.*s', so nanoseconds are written: use n, u, ms, s, m or h",
+                        KAP_STR_ARG(c->precision));
+    for (size_t i = 0; i < KAP_COUNT(consistencies); i++)
+        if (kap_str_is_nocase(c->consistency, consistencies[i]))
+            return KAP_OK;
+    return kap_fail(err, KAP_EINVAL, "unknown write consistency '%.*s': use any, one, quorum or all",
+                    KAP_STR_ARG(c->consistency));
+}
+
 const struct kap_node_type kap_node_influxdb_out = {
     .name = "influxDBOut",
     .kind = "influxdb_out",
@@ -375,6 +390,7 @@ const struct kap_node_type kap_node_influxdb_out = {
     .config_size = sizeof(struct config),
     .init = init,
     .props = props,
+    .foresee = foresee,
     .no_children = true,
     .run = &run,
 };

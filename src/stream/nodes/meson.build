@@ -7,6 +7,7 @@ sources += files(
     'alert_levels.c',
     'alert_needs.c',
     'alert_open.c',
+    'alert_outline.c',
     'alert_pass.c',
     'alert_run.c',
     'alert_save.c',

@@ -249,6 +249,10 @@ json_t *kap_outcome_json(const struct kap_outcome *o)
     if (b->from_ns != o->asked_from_ns)
         put_time(result, "shortened-from", o->asked_from_ns);
     put_time(result, "to", b->to_ns == NO_TIME ? f->last_ns : b->to_ns);
+    /* Data that begin within the first twentieth of the range cover it. */
+    if (b->from_ns != NO_TIME && f->first_ns != NO_TIME &&
+        f->first_ns > b->from_ns + ((b->to_ns == NO_TIME ? f->last_ns : b->to_ns) / 20 - b->from_ns / 20))
+        put_time(result, "data-from", f->first_ns);
     put_count(result, "points", f->points);
     if (f->bad_lines)
         put_count(result, "bad-lines", f->bad_lines);

@@ -1,0 +1,148 @@
+/* Mistakes in handlers, and in the names of the services that they use. */
+#include "api/validation/internal.h"
+
+#include "alerts/handlers/handlers.h"
+#include "alerts/notify/event_template.h"
+#include "alerts/notify/service.h"
+#include "alerts/state/routing.h"
+#include "base/duration.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "config/config.h"
+
+const char *kap_suggest_handler_kind(const char *kind)
+{
+    const char *names[64];
+    size_t n = 0;
+    for (const struct kap_handler_type *const *t = kap_handler_types; *t && n < KAP_COUNT(names); t++) {
+        if (strcmp((*t)->kind, kind) == 0)
+            return NULL;
+        if ((*t)->method && strcasecmp((*t)->method, kind) == 0)
+            return (*t)->kind;
+        names[n++] = (*t)->kind;
+    }
+    const int near = kap_closest(kind, names, n);
+    return near >= 0 ? names[near] : NULL;
+}
+
+static enum kap_status fail_with_suggestion(const struct kap_error *why, const char *meant, struct kap_error *err)
+{
+    return meant ? kap_fail(err, KAP_EINVAL, "%s, did you mean \"%s\"?", why->msg, meant)
+                 : kap_fail(err, KAP_EINVAL, "%s", why->msg);
+}
+
+enum kap_status kap_validate_handler(const struct kap_handler_spec *spec, struct kap_handler **ret,
+                                     struct kap_error *err)
+{
+    const struct kap_handler_type *const *t = kap_handler_types;
+    struct kap_error why;
+    KAP_TRY(kap_handler_spec_check(spec, err));
+    while (*t && strcmp((*t)->kind, spec->kind) != 0)
+        t++;
+    if (!*t) {
+        (void)kap_fail(&why, KAP_EINVAL, "no handler is of kind \"%s\"", spec->kind);
+        return fail_with_suggestion(&why, kap_suggest_handler_kind(spec->kind), err);
+    }
+    if (kap_handler_new(*t, spec, NULL, ret, &why) != KAP_OK)
+        return fail_with_suggestion(&why, kap_handler_option_meant(*t, spec->options), err);
+    const enum kap_status st = kap_options_check(*t, (*ret)->options, err);
+    if (st != KAP_OK)
+        kap_handler_unref(KAP_STEAL(*ret));
+    return st;
+}
+
+/* --- services --- */
+
+static bool knows_section(const struct validation *v, const char *section)
+{
+    return section && v->site->config && !validation_is_listed(v, "configures", section);
+}
+
+bool validation_check_element(struct validation *v, const char *section, struct kap_str name)
+{
+    KAP_AUTO_BUF struct kap_buf others = { 0 };
+    struct kap_str other;
+    size_t index;
+    if (name.n == 0 || !knows_section(v, section))
+        return true;
+    for (size_t i = 0; kap_config_element_name(v->site->config, section, i, &other, &index); i++) {
+        if (kap_str_eq(other, name))
+            return true;
+        if (other.n)
+            kap_buf_addf(&others, "%s\"%.*s\"", others.n ? ", " : ", only ", KAP_STR_ARG(other));
+    }
+    validation_warn(v, "unknown-name", "the configuration has no [[%s]] \"%.*s\"%s", section, KAP_STR_ARG(name),
+                    kap_buf_str(&others).p);
+    return false;
+}
+
+static bool is_disabled(const struct validation *v, const char *kind)
+{
+    const struct kap_config_root *root = v->site->config ? kap_config_section(v->site->config, "") : NULL;
+    for (size_t i = 0; root && i < root->disable_handlers.n; i++)
+        if (kap_str_is(root->disable_handlers.v[i], kind))
+            return true;
+    return false;
+}
+
+void validation_check_service(struct validation *v, const struct kap_handler_type *type, const void *options)
+{
+    const struct kap_str name = kap_service_get_name(type, options);
+    const bool is_template = name.n && memmem(name.p, name.n, "{{", 2);
+    const bool is_known = knows_section(v, type->section) && !is_template;
+    struct kap_handler_env env = kap_service_assume(type, options, v->arena);
+    struct kap_error err;
+    if (type->escalates)
+        validation_find_schedule(v, *(const struct kap_str *)options);
+    if (is_known && !validation_check_element(v, type->section, name))
+        return;
+    if (is_known)
+        env.config = kap_config_elements(v->site->config, type->section, &env.nconfigs);
+    if (is_disabled(v, type->kind))
+        validation_warn(v, "disabled", "%s: disable-handlers contains this kind", type->kind);
+    else if (type->check && type->check(options, &env, &err) != KAP_OK)
+        validation_warn(v, "invalid", "%s: %s", type->kind, err.msg);
+    else if (is_known && kap_service_choose(type, options, &env, &err) != KAP_OK)
+        validation_warn(v, "disabled", "[%s] is not enabled in the configuration, so nothing is sent", type->section);
+}
+
+/* --- handlers of topics --- */
+
+static void check_options(struct validation *v, const struct kap_handler *h)
+{
+    const struct kap_handler_type *type = h->type;
+    const char *why = type->gone || !type->foresee ? type->gone : type->foresee(h->options, NULL);
+    const struct kap_strings targets = kap_handler_get_targets(h);
+    if (why)
+        validation_warn(v, "invalid", "%s: %s", type->kind, why);
+    for (const struct kap_prop *p = type->props; p && p->kind != KAP_PROP_END; p++) {
+        const long long ns = p->kind == KAP_PROP_DURATION ? *(const int64_t *)((const char *)h->options + p->offset)
+                                                          : 0;
+        if (p->option && ns > 0 && ns < KAP_MS)
+            validation_warn(v, "invalid", "%s: %lld is in nanoseconds; write %llds for seconds", p->option, ns, ns);
+    }
+    for (size_t i = 0; i < targets.n; i++)
+        validation_find_handlers(v, targets.v[i]);
+}
+
+void validation_check_handler(struct validation *v, const json_t *body)
+{
+    struct kap_handler_spec spec = { 0 };
+    struct kap_handler *h = NULL;
+    struct kap_error err;
+    if (kap_handler_spec_read(body, NULL, &spec, &err) != KAP_OK || kap_validate_handler(&spec, &h, &err) != KAP_OK ||
+        !h) {
+        validation_refuse(v, "invalid", err.msg);
+    } else {
+        check_options(v, h);
+        validation_check_service(v, h->type, h->options);
+        validation_check_match(v, h, spec.match);
+        if (strcmp(spec.kind, "aggregate") == 0 && kap_json_get_str(spec.options, "topic").n)
+            validation_find_handlers(v, kap_json_get_str(spec.options, "topic"));
+        if (v->site->topics && knows_section(v, h->type->section) && !is_disabled(v, spec.kind) &&
+            kap_topics_check_handler(v->site->topics, &spec, false, &err) != KAP_OK)
+            validation_refuse(v, "invalid", err.msg);
+    }
+    kap_handler_unref(h);
+    kap_handler_spec_done(&spec);
+}

@@ -1,0 +1,188 @@
+/* Mistakes in the match of a handler. The expression is evaluated with unknown values, so that a comparison may be both
+ * true and false. Only what is certain is reported. */
+#include "api/validation/internal.h"
+
+#include "lang/lambda/regex.h"
+
+enum outcome { FALSE_ONLY = 1, TRUE_ONLY, EITHER };
+
+struct assumption {
+    enum kap_level level;
+    const struct kap_expr *subject; /* a tag, or a function such as taskName(), that has the value `text`; NULL: none */
+    struct kap_str text;
+};
+
+static bool is_literal(const struct kap_expr *e, enum kap_type type)
+{
+    return e->kind == KAP_EXPR_LITERAL && e->value.type == type;
+}
+
+static bool is_level(const struct kap_expr *e)
+{
+    return e->kind == KAP_EXPR_CALL && kap_str_is(e->name, "level");
+}
+
+static bool is_subject(const struct kap_expr *e)
+{
+    return e->kind == KAP_EXPR_REFERENCE || (e->kind == KAP_EXPR_CALL && e->nargs == 0);
+}
+
+static bool is_comparison(const struct kap_expr *e)
+{
+    return e->kind == KAP_EXPR_BINARY && e->op >= KAP_OP_EQ && e->op <= KAP_OP_NOT_MATCH;
+}
+
+/* KAP_MISSING: it is not known. */
+static struct kap_value find_value(const struct kap_expr *e, const struct assumption *a)
+{
+    enum kap_level level = a->level;
+    if (e->kind == KAP_EXPR_LITERAL)
+        return e->value;
+    if (is_level(e) || (e->kind == KAP_EXPR_IDENTIFIER && kap_level_parse(e->name, &level)))
+        return kap_value_i(level);
+    if (a->subject && e->kind == a->subject->kind && kap_str_eq(e->name, a->subject->name))
+        return kap_value_s(a->text);
+    return (struct kap_value){ .type = KAP_MISSING };
+}
+
+static enum outcome compare_values(enum kap_op op, struct kap_value x, struct kap_value y)
+{
+    bool holds;
+    if (x.type == KAP_STRING && y.type == KAP_REGEX && kap_regex_match(y.re, x.s, &holds, NULL) == KAP_OK)
+        return holds == (op == KAP_OP_MATCH) ? TRUE_ONLY : FALSE_ONLY;
+    if (x.type != y.type || (x.type != KAP_INT && x.type != KAP_STRING))
+        return EITHER;
+    const int order = x.type == KAP_INT ? (x.i > y.i) - (x.i < y.i) : kap_str_cmp(x.s, y.s);
+    if (order == 0)
+        holds = op == KAP_OP_EQ || op == KAP_OP_LE || op == KAP_OP_GE;
+    else
+        holds = op == KAP_OP_NE ||
+                (order < 0 ? op == KAP_OP_LT || op == KAP_OP_LE : op == KAP_OP_GT || op == KAP_OP_GE);
+    return holds ? TRUE_ONLY : FALSE_ONLY;
+}
+
+static enum outcome find_outcome(const struct kap_expr *e, const struct assumption *a)
+{
+    if (is_literal(e, KAP_BOOL))
+        return e->value.b ? TRUE_ONLY : FALSE_ONLY;
+    if (is_comparison(e))
+        return compare_values(e->op, find_value(e->left, a), find_value(e->right, a));
+    if (e->op != KAP_OP_NOT && e->op != KAP_OP_AND && e->op != KAP_OP_OR)
+        return EITHER;
+    const enum outcome left = find_outcome(e->left, a);
+    if (e->op == KAP_OP_NOT)
+        return left == EITHER ? EITHER : left == TRUE_ONLY ? FALSE_ONLY : TRUE_ONLY;
+    const enum outcome right = find_outcome(e->right, a), decisive = e->op == KAP_OP_AND ? FALSE_ONLY : TRUE_ONLY;
+    return left == decisive || right == decisive ? decisive : left == right ? left : EITHER;
+}
+
+static bool holds_at_some_level(const struct kap_expr *e, struct assumption a)
+{
+    for (int level = KAP_LEVEL_OK; level <= KAP_LEVEL_CRITICAL; level++) {
+        a.level = (enum kap_level)level;
+        if (find_outcome(e, &a) != FALSE_ONLY)
+            return true;
+    }
+    return false;
+}
+
+/* Whether `part` requires a value with which the whole is false. `tries` bounds the work for a huge expression. */
+static bool contradicts_whole(const struct kap_expr *part, const struct kap_expr *whole, int *tries)
+{
+    if (part->op == KAP_OP_AND)
+        return contradicts_whole(part->left, whole, tries) || contradicts_whole(part->right, whole, tries);
+    if (part->op != KAP_OP_EQ || --*tries < 0)
+        return false;
+    const struct kap_expr *subject = is_subject(part->left) ? part->left : part->right;
+    const struct kap_expr *value = subject == part->left ? part->right : part->left;
+    return is_subject(subject) && is_literal(value, KAP_STRING) &&
+           !holds_at_some_level(whole, (struct assumption){ .subject = subject, .text = value->value.s });
+}
+
+static bool is_text_function(const struct kap_expr *e)
+{
+    return e->kind == KAP_EXPR_CALL && (kap_str_is(e->name, "taskName") || kap_str_is(e->name, "name"));
+}
+
+static bool check_operands(struct validation *v, enum kap_op op, const struct kap_expr *x, const struct kap_expr *y)
+{
+    const bool is_equality = op == KAP_OP_EQ || op == KAP_OP_NE;
+    if ((is_level(x) && (is_literal(y, KAP_STRING) || y->kind == KAP_EXPR_REFERENCE)) ||
+        (x->kind == KAP_EXPR_REFERENCE && y->kind == KAP_EXPR_IDENTIFIER))
+        validation_warn(v, "match", "match: levels are compared without quotes, as in level() == CRITICAL");
+    else if (is_equality && y->kind == KAP_EXPR_REFERENCE && (x->kind == KAP_EXPR_REFERENCE || is_text_function(x)))
+        validation_warn(v, "match", "match: \"%.*s\" in double quotes is the name of a tag; the text is '%.*s'",
+                        KAP_STR_ARG(y->name), KAP_STR_ARG(y->name));
+    else if (is_literal(x, KAP_STRING) && (is_literal(y, KAP_STRING) || is_literal(y, KAP_REGEX)))
+        validation_warn(v, "match", "match: '%.*s' in single quotes is a text; the tag is \"%.*s\"",
+                        KAP_STR_ARG(x->value.s), KAP_STR_ARG(x->value.s));
+    else
+        return true;
+    return false;
+}
+
+/* False: a comparison has the wrong quotes, which has been reported. */
+static bool check_quotes(struct validation *v, const struct kap_expr *e)
+{
+    if (!e || (e->kind != KAP_EXPR_BINARY && e->kind != KAP_EXPR_UNARY))
+        return true;
+    if (is_comparison(e) &&
+        !(check_operands(v, e->op, e->left, e->right) && check_operands(v, e->op, e->right, e->left)))
+        return false;
+    return check_quotes(v, e->left) && check_quotes(v, e->right);
+}
+
+/* People on call and incidents get their recoveries by default, and programs may not want them. */
+static bool leaves_people_without_end(const struct kap_handler *h, const struct kap_expr *e)
+{
+    return h->rules.deliver == KAP_DELIVER_NEWEST && h->rules.end == KAP_END_UNSET && !h->type->escalates &&
+           find_outcome(e, &(struct assumption){ KAP_LEVEL_OK }) == FALSE_ONLY;
+}
+
+static void check_outcomes(struct validation *v, const struct kap_handler *h, const struct kap_expr *e)
+{
+    int tries = 64;
+    if (kap_match_get_type_error(h->match))
+        validation_warn(v, "match", "match: %s", kap_match_get_type_error(h->match));
+    else if (!holds_at_some_level(e, (struct assumption){ 0 }) || contradicts_whole(e, e, &tries))
+        validation_warn(v, "match", "match: it is never true, so the handler is sent nothing");
+    else if (leaves_people_without_end(h, e))
+        validation_warn(v, "no-recovery",
+                        "match: it excludes OK, so recoveries are not sent; set always-end to true, or to false if "
+                        "that is intended");
+}
+
+void validation_check_match(struct validation *v, const struct kap_handler *h, const char *text)
+{
+    struct kap_tick_lambda *parsed;
+    if (!*text || kap_tick_lambda_parse(kap_str(text), &parsed, NULL) != KAP_OK)
+        return;
+    if (check_quotes(v, kap_tick_lambda_expr(parsed)))
+        check_outcomes(v, h, kap_tick_lambda_expr(parsed));
+    kap_tick_lambda_free(parsed);
+}
+
+/* A comparison with '' asks whether the tag is missing, so it does not need the tag. */
+static bool is_text(const struct kap_expr *e)
+{
+    return e && (is_literal(e, KAP_REGEX) || (is_literal(e, KAP_STRING) && e->value.s.n));
+}
+
+static void add_tags(const struct kap_expr *e, bool is_used_as_text, json_t *tags)
+{
+    if (!e || e->kind == KAP_EXPR_LITERAL)
+        return;
+    if (e->kind == KAP_EXPR_REFERENCE && is_used_as_text && !kap_str_is(e->name, "alertname"))
+        json_object_setn_new(tags, e->name.p, e->name.n, json_true());
+    add_tags(e->left, is_text(e->right), tags);
+    add_tags(e->right, is_text(e->left), tags);
+    for (size_t i = 0; i < e->nargs; i++)
+        add_tags(e->args[i], kap_str_has_prefix(e->name, KAP_STR("str")) && !kap_str_is(e->name, "string"), tags);
+}
+
+void validation_list_tags(const struct kap_expr *match, struct kap_str task, json_t *tags)
+{
+    const struct kap_expr task_name = { .kind = KAP_EXPR_CALL, .name = KAP_STR("taskName") };
+    if (holds_at_some_level(match, (struct assumption){ .subject = &task_name, .text = task }))
+        add_tags(match, false, tags);
+}

@@ -1,0 +1,100 @@
+/* Mistakes in people and schedules, and in the names by which they are referred to. */
+#include "api/validation/internal.h"
+
+#include "oncall/oncall.h"
+#include "oncall/schedule.h"
+
+static bool has_id(json_t *ids, enum kap_oncall_kind kind, struct kap_str name)
+{
+    for (void *it = json_object_iter(ids); it && kind == KAP_ONCALL_PERSON; it = json_object_iter_next(ids, it))
+        if (kap_str_is_nocase(name, json_object_iter_key(it)))
+            return true;
+    return json_object_getn(ids, name.p, name.n);
+}
+
+static void refuse_removal(struct validation *v, struct kap_str person)
+{
+    const struct subject schedule = v->at;
+    v->at = (struct subject){ "person", person.p };
+    validation_refuse(
+        v, "in-use",
+        kap_arena_printf(v->arena, "%s cannot be removed while named by schedule %s", person.p, schedule.id));
+    v->at = schedule;
+}
+
+static void find_name(struct validation *v, enum kap_oncall_kind kind, struct kap_str name)
+{
+    const char *kinds = kind == KAP_ONCALL_PERSON ? "people" : "schedules",
+               *one = kind == KAP_ONCALL_PERSON ? "person" : "schedule";
+    const bool is_complete = validation_is_listed(v, "complete", kinds);
+    if (name.n == 0 || has_id(json_object_get(v->proposal, kinds), kind, name) || !(v->site->oncall || is_complete))
+        return;
+    json_t *stored = v->site->oncall ? kap_oncall_list_ids(v->site->oncall, kind) : NULL;
+    if (!has_id(stored, kind, name))
+        validation_warn(v, "unknown-name", "there is no %s \"%.*s\"", one, KAP_STR_ARG(name));
+    else if (is_complete && kind == KAP_ONCALL_PERSON)
+        refuse_removal(v, name);
+    else if (is_complete)
+        validation_warn(v, "unknown-name", "the schedule \"%.*s\" is removed", KAP_STR_ARG(name));
+    json_decref(stored);
+}
+
+void validation_find_schedule(struct validation *v, struct kap_str name)
+{
+    find_name(v, KAP_ONCALL_SCHEDULE, name);
+}
+
+static void check_contact(void *ctx, const struct kap_handler *contact)
+{
+    validation_check_service(ctx, contact->type, contact->options);
+}
+
+void validation_check_person(struct validation *v, const json_t *body)
+{
+    struct kap_error err;
+    if (kap_oncall_check_person(body, check_contact, v, &err) != KAP_OK)
+        validation_refuse(v, "invalid", err.msg);
+}
+
+static void find_people(struct validation *v, struct kap_people people, struct kap_map *seen)
+{
+    for (size_t i = 0; i < people.n; i++)
+        if (!kap_map_put(seen, people.v[i], v))
+            find_name(v, KAP_ONCALL_PERSON, people.v[i]);
+}
+
+void validation_check_schedule(struct validation *v, const json_t *body)
+{
+    struct kap_schedule *s;
+    struct kap_error err;
+    if (kap_schedule_read(body, &s, &err) != KAP_OK) {
+        validation_refuse(v, "invalid", err.msg);
+        return;
+    }
+    struct kap_map *seen = kap_map_new();
+    for (size_t i = 0; i < s->nrotations; i++)
+        find_people(v, s->rotations[i].people, seen);
+    for (size_t i = 0; i < s->nsteps; i++) {
+        find_people(v, s->steps[i].people, seen);
+        validation_find_schedule(v, s->steps[i].schedule);
+    }
+    kap_map_free(seen);
+    kap_schedule_free(s);
+}
+
+/* People whom the proposal removes, while stored schedules or overrides still name them. */
+void validation_check_removals(struct validation *v)
+{
+    if (!v->site->oncall || !validation_is_listed(v, "complete", "people"))
+        return;
+    const bool schedules_stay = !validation_is_listed(v, "complete", "schedules");
+    json_t *stored = kap_oncall_list_ids(v->site->oncall, KAP_ONCALL_PERSON);
+    for (void *it = json_object_iter(stored); it; it = json_object_iter_next(stored, it)) {
+        struct kap_error err;
+        v->at = (struct subject){ "person", json_object_iter_key(it) };
+        if (!json_object_get(json_object_get(v->proposal, "people"), v->at.id) &&
+            kap_oncall_check_removal(v->site->oncall, kap_str(v->at.id), schedules_stay, &err) != KAP_OK)
+            validation_refuse(v, "in-use", err.msg);
+    }
+    json_decref(stored);
+}

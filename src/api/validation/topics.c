@@ -1,0 +1,155 @@
+/* Mistakes between the rules and the handlers of a topic. */
+#include "api/validation/internal.h"
+
+#include "alerts/state/routing.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "tasks/outlines.h"
+
+enum { DROPPING_TASKS_MAX = 5 }; /* that are named for one handler */
+
+static void add_known(struct validation *v, struct known_topic *t, struct known_handler h, struct kap_str match)
+{
+    if (match.n && kap_tick_lambda_parse(match, &h.match, NULL) != KAP_OK)
+        h.match = NULL;
+    t->handlers = KAP_ARENA_ROOM(v->arena, t->handlers, t->nhandlers);
+    t->handlers[t->nhandlers++] = h;
+}
+
+static void copy_match(void *ctx, const struct kap_handler_spec *spec)
+{
+    json_object_set_new(ctx, spec->id, json_string(spec->match));
+}
+
+static struct known_topic *get_topic(struct validation *v, struct kap_str name)
+{
+    struct known_topic *t = kap_map_get(v->topics, name);
+    if (t)
+        return t;
+    t = KAP_ARENA_NEW(v->arena, struct known_topic);
+    kap_map_put(v->topics, name, t);
+    json_t *stored = json_object(), *match;
+    const char *id;
+    if (v->site->topics)
+        kap_topics_each_spec(v->site->topics, name, copy_match, stored);
+    json_object_foreach(stored, id, match)
+    {
+        const char *key = kap_arena_printf(v->arena, "%.*s/%s", KAP_STR_ARG(name), id);
+        if (validation_keeps_stored(v, "handlers", key))
+            add_known(v, t, (struct known_handler){ key }, kap_json_text(match));
+    }
+    json_decref(stored);
+    return t;
+}
+
+void validation_add_handler(struct validation *v, const json_t *body)
+{
+    add_known(v, get_topic(v, kap_json_get_str(body, "topic")), (struct known_handler){ v->at.id, .is_proposed = true },
+              kap_json_get_str(body, "match"));
+}
+
+void validation_find_handlers(struct validation *v, struct kap_str topic)
+{
+    if ((v->site->topics || validation_is_listed(v, "complete", "handlers")) && get_topic(v, topic)->nhandlers == 0)
+        validation_warn(v, "no-handler", "the topic %.*s has no handler, so nobody is notified", KAP_STR_ARG(topic));
+}
+
+/* Reports each tag that is not yet a key of `reported`, and adds it there. */
+static void check_tags(struct validation *v, const struct known_handler *h, const char *task,
+                       const struct kap_alert_outline *a, json_t *reported)
+{
+    if (!h->match || (!a->keeps_only && a->deleted.n == 0))
+        return;
+    json_t *tags = json_object(), *value;
+    const char *tag;
+    validation_list_tags(kap_tick_lambda_expr(h->match), kap_str(task), tags);
+    json_object_foreach(tags, tag, value)
+    {
+        if (json_object_get(reported, tag) || !kap_alert_drops_tag(a, kap_str(tag)))
+            continue;
+        json_t *finding = validation_warn(
+            v, "dropped-tag",
+            "the handler %s matches the tag \"%s\", which the alerts of %s lack; keep it with groupBy()", h->id, tag,
+            *task ? task : "this rule");
+        json_object_set_new(finding, "tag", json_string(tag));
+        json_object_set(reported, tag, value);
+    }
+    json_decref(tags);
+}
+
+/* Nodes of one task that read the same data may set the levels of one alert on purpose. */
+static void check_ids(struct validation *v, struct known_alert *own, const char *task,
+                      const struct kap_alert_outline *other)
+{
+    if (own->shares_ids || !kap_alerts_share_ids(own->outline, other))
+        return;
+    const bool is_same_task = strcmp(own->task, task) == 0;
+    if (is_same_task && own->outline->source == other->source)
+        return;
+    own->shares_ids = true;
+    v->at = (struct subject){ "task", own->task, own->outline->line, own->outline->character };
+    validation_warn(v, "shared-id",
+                    "%s %s has the same event IDs in the topic %s, so acknowledging one alert hides the other; %s",
+                    is_same_task ? "another node of" : "the task", task, other->topic.p,
+                    is_same_task ? "give each its own id()" : "add {{ .TaskName }} to id()");
+}
+
+void validation_add_alerts(struct validation *v, const struct kap_graph *g)
+{
+    struct kap_task_outline *outline = kap_task_outline_new(g, kap_str(v->at.id));
+    v->outlines = KAP_ARENA_ROOM(v->arena, v->outlines, v->noutlines);
+    v->outlines[v->noutlines++] = outline;
+    for (size_t i = 0; outline && i < outline->n; i++) {
+        struct known_alert own = { v->at.id, &outline->v[i] };
+        struct known_topic *t = get_topic(v, own.outline->topic);
+        json_t *reported = json_object();
+        v->at.line = own.outline->line;
+        v->at.character = own.outline->character;
+        for (size_t k = 0; k < t->nhandlers; k++)
+            check_tags(v, &t->handlers[k], own.task, own.outline, reported);
+        json_decref(reported);
+        for (size_t k = 0; k < t->nalerts; k++)
+            check_ids(v, &own, t->alerts[k].task, t->alerts[k].outline);
+        t->alerts = KAP_ARENA_ROOM(v->arena, t->alerts, t->nalerts);
+        t->alerts[t->nalerts++] = own;
+    }
+}
+
+static void compare_stored(void *ctx, struct kap_str task, const struct kap_alert_outline *a)
+{
+    struct validation *v = ctx;
+    struct known_topic *t = kap_map_get(v->topics, a->topic);
+    if (!t || !validation_keeps_stored(v, "tasks", task.p))
+        return;
+    for (size_t i = 0; i < t->nalerts; i++)
+        check_ids(v, &t->alerts[i], task.p, a);
+    for (size_t i = 0; i < t->nhandlers; i++) {
+        struct known_handler *h = &t->handlers[i];
+        if (!h->is_proposed || h->ndropping == DROPPING_TASKS_MAX)
+            continue;
+        json_t *reported = json_object();
+        v->at = (struct subject){ "handler", h->id };
+        check_tags(v, h, task.p, a, reported);
+        h->ndropping += json_object_size(reported) > 0;
+        json_decref(reported);
+    }
+}
+
+void validation_compare_stored_tasks(struct validation *v)
+{
+    if (v->site->tasks && kap_map_len(v->topics))
+        kap_tasks_each_outline(v->site->tasks, compare_stored, v);
+}
+
+void validation_free_topics(struct validation *v)
+{
+    void *p;
+    for (size_t i = 0; kap_map_next(v->topics, &i, NULL, &p);) {
+        const struct known_topic *t = p;
+        for (size_t k = 0; k < t->nhandlers; k++)
+            kap_tick_lambda_free(t->handlers[k].match);
+    }
+    for (size_t i = 0; i < v->noutlines; i++)
+        kap_task_outline_free(v->outlines[i]);
+    kap_map_free(v->topics);
+}

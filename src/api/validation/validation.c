@@ -1,0 +1,77 @@
+/* The order of the checks, and their findings. */
+#include "api/validation/internal.h"
+
+#include "base/json_member.h"
+#include "base/mem.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+static json_t *add_finding(struct validation *v, const char *severity, const char *check, const char *message)
+{
+    json_t *finding = json_pack("{s:s, s:o, s:s, s:s, s:o}", "kind", v->at.kind, "id",
+                                kap_json_tree_str(kap_str(v->at.id)), "severity", severity, "check", check, "message",
+                                kap_json_tree_str(kap_str(message)));
+    if (v->at.line) {
+        json_object_set_new(finding, "line", json_integer(v->at.line));
+        json_object_set_new(finding, "character", json_integer(v->at.character));
+    }
+    json_array_append_new(v->findings, finding);
+    return finding;
+}
+
+json_t *validation_warn(struct validation *v, const char *check, const char *fmt, ...)
+{
+    char message[1024];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(message, sizeof message, fmt, args);
+    va_end(args);
+    return add_finding(v, "warning", check, message);
+}
+
+json_t *validation_refuse(struct validation *v, const char *check, const char *message)
+{
+    return add_finding(v, "error", check, message);
+}
+
+bool validation_is_listed(const struct validation *v, const char *list, const char *name)
+{
+    const json_t *names = json_object_get(v->proposal, list);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (kap_str_is(kap_json_text(json_array_get(names, i)), name))
+            return true;
+    return false;
+}
+
+bool validation_keeps_stored(const struct validation *v, const char *kinds, const char *id)
+{
+    return !validation_is_listed(v, "complete", kinds) && !json_object_get(json_object_get(v->proposal, kinds), id);
+}
+
+json_t *kap_validate_proposal(const struct kap_validation_site *site, const json_t *proposal)
+{
+    static const struct {
+        const char *kinds, *kind;
+        void (*run)(struct validation *v, const json_t *body);
+    } passes[] = {
+        { "handlers", "handler", validation_add_handler }, { "templates", "template", validation_check_template },
+        { "tasks", "task", validation_check_task },        { "handlers", "handler", validation_check_handler },
+        { "people", "person", validation_check_person },   { "schedules", "schedule", validation_check_schedule },
+    };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct validation v = { site, proposal, json_array(), .arena = arena, .topics = kap_map_new() };
+    for (size_t i = 0; i < KAP_COUNT(passes); i++) {
+        json_t *all = json_object_get(proposal, passes[i].kinds), *body;
+        const char *id;
+        json_object_foreach(all, id, body)
+        {
+            v.at = (struct subject){ passes[i].kind, id };
+            passes[i].run(&v, body);
+        }
+    }
+    validation_compare_stored_tasks(&v);
+    validation_check_removals(&v);
+    validation_free_topics(&v);
+    return v.findings;
+}

@@ -1,0 +1,80 @@
+#include "tasks/outlines.h"
+
+#include "base/mem.h"
+#include "stream/nodes/nodes.h"
+#include "stream/nodes/query.h"
+#include "tasks/internal.h"
+
+static void make_outline(struct kap_tasks *t, struct kap_definition *def)
+{
+    struct kap_graph *graph;
+    struct kap_task_outline *outline = NULL;
+    struct kap_error ignored; /* A script that cannot be evaluated has no alerts. */
+    if (kap_definition_graph(t, def, false, &graph, NULL, NULL, &ignored) == KAP_OK) {
+        outline = kap_task_outline_new(graph, def->id);
+        kap_graph_unref(graph);
+    }
+    kap_lock(&t->lock);
+    if (!def->is_outlined)
+        def->outline = KAP_STEAL(outline);
+    def->is_outlined = true;
+    kap_unlock(&t->lock);
+    kap_task_outline_free(outline);
+}
+
+void kap_tasks_each_outline(struct kap_tasks *t,
+                            void (*fn)(void *ctx, struct kap_str task, const struct kap_alert_outline *a), void *ctx)
+{
+    size_t n = 0;
+    void *entry;
+    kap_lock(&t->lock);
+    KAP_AUTO_FREE struct kap_definition **all = KAP_ARRAY(struct kap_definition *, kap_map_len(t->tasks) + 1);
+    for (size_t i = 0; kap_map_next(t->tasks, &i, NULL, &entry);)
+        all[n++] = kap_definition_ref(((struct kap_task_entry *)entry)->def);
+    kap_unlock(&t->lock);
+    for (size_t i = 0; i < n; i++) {
+        if (!all[i]->is_outlined)
+            make_outline(t, all[i]);
+        for (size_t k = 0; all[i]->outline && k < all[i]->outline->n; k++)
+            fn(ctx, all[i]->id, &all[i]->outline->v[k]);
+        kap_definition_unref(all[i]);
+    }
+}
+
+json_t *kap_tasks_get_rule(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id)
+{
+    struct kap_definition *def = kap_tasks_get(t, kind, id);
+    struct kap_json_tree tree;
+    struct kap_json j;
+    if (!def)
+        return NULL;
+    kap_json_tree_init(&j, &tree);
+    kap_json_object(&j);
+    kap_definition_write_rule(def, &j);
+    kap_json_object_end(&j);
+    kap_definition_unref(def);
+    return kap_json_tree_done(&j);
+}
+
+static enum kap_status check_query(const struct kap_graph_node *node, struct kap_error *err)
+{
+    struct kap_influxql *query;
+    if (node->type != &kap_node_query)
+        return node->type == &kap_node_query_flux ? node->type->foresee(node, err) : KAP_OK;
+    KAP_TRY(kap_query_parse(node->config, &query, err));
+    const enum kap_status st = kap_query_check_dbrps(query, node->graph->dbrps, node->graph->ndbrps, err);
+    kap_influxql_free(query);
+    return st;
+}
+
+enum kap_status kap_tasks_check_queries(const struct kap_tasks *t, const struct kap_definition *def,
+                                        struct kap_error *err)
+{
+    struct kap_graph *graph;
+    enum kap_status st = KAP_OK;
+    KAP_TRY(kap_definition_graph(t, def, false, &graph, NULL, NULL, err));
+    for (size_t i = 0; i < graph->n && st == KAP_OK; i++)
+        st = check_query(graph->nodes[i], err);
+    kap_graph_unref(graph);
+    return st;
+}
