@@ -1,19 +1,14 @@
-/* apply, export: a directory of definitions and a server, brought to say the same. */
+/* apply: changes the definitions of a server into those of a directory. */
 #include "apply.h"
-#include "oncall/read.h"
-#include "oncall/schedule.h"
-#include "base/files.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "commands.h"
-#include "definitions.h"
+#include "findings.h"
 
-#include <errno.h>
-#include <dirent.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
 static struct {
-    bool plan, prune, secrets, force;
+    bool plan, prune, secrets;
     const char *note;
 } given;
 
@@ -139,67 +134,30 @@ static void apply_one(struct kap_client *c, const struct definition *d, const st
         report(r, had ? APPLY_CHANGED : APPLY_ADDED, d, why.n ? why.p : "");
 }
 
-/* Reports or removes a definition of the server, if the directory lacks it. `problems`: lines on what its removal breaks. */
+static bool has_failed(const struct apply_run *r, const struct definition *d)
+{
+    for (size_t i = 0; i < json_array_size(r->errors); i++) {
+        const json_t *error = json_array_get(r->errors, i);
+        if (kap_str_is(kap_json_get_str(error, "kind"), definition_names[d->kind].one) &&
+            kap_str_is(kap_json_get_str(error, "id"), d->id))
+            return true;
+    }
+    return false;
+}
+
+/* Reports or removes a definition of the server, if the directory lacks it. */
 static void apply_missing(struct kap_client *c, const struct definitions *wanted, const struct definition *d,
-                          bool prune, const char *problems, struct apply_run *r)
+                          bool prune, struct apply_run *r)
 {
     struct kap_error err;
-    if (definitions_find(wanted, d->kind, d->id))
+    if (definitions_find(wanted, d->kind, d->id) || has_failed(r, d))
         return;
-    if (!prune)
+    if (!prune || !wanted->has_folder[d->kind] || wanted->ignored[d->kind])
         report(r, APPLY_LEFT, d, "");
     else if (!given.plan && drop(c, d, &err) != KAP_OK)
         report_failure(r, d, err.msg);
     else
-        report(r, APPLY_REMOVED, d, problems);
-}
-
-static bool is_among(struct kap_people people, const char *person)
-{
-    for (size_t i = 0; i < people.n; i++)
-        if (kap_str_is(people.v[i], person))
-            return true;
-    return false;
-}
-
-/* Do its rotations or steps name the person? A schedule without a body is read from its file. */
-static bool names_person(const struct definition *schedule, const char *person)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    struct kap_schedule *s = NULL;
-    struct kap_error ignored; /* A broken file has been reported. */
-    json_t *body = json_copy(schedule->body);
-    if (!body && kap_program_read(schedule->path, &text, &ignored) == KAP_OK)
-        (void)kap_on_call_read_file(kap_buf_str(&text), kap_str(schedule->id), &body, &ignored);
-    json_object_set_new(body, "id", json_string(schedule->id));
-    bool names = false;
-    if (body && kap_schedule_read(body, &s, &ignored) == KAP_OK) {
-        for (size_t i = 0; i < s->nrotations; i++)
-            names |= is_among(s->rotations[i].people, person);
-        for (size_t i = 0; i < s->nsteps; i++)
-            names |= is_among(s->steps[i].people, person);
-        kap_schedule_free(s);
-    }
-    json_decref(body);
-    return names;
-}
-
-/* The API deletes a person whom schedules name, and nobody is notified in that person's turn. */
-static void warn_of_schedules(struct kap_client *c, const struct definitions *wanted, const char *person,
-                              struct kap_buf *out)
-{
-    struct definitions had = { 0 };
-    struct kap_error err;
-    /* A plan has not changed the server's schedules into those of the directory. */
-    const struct definitions *staying = given.plan && wanted->has_folder[DEFINITION_SCHEDULE] ? wanted : &had;
-    if (staying == &had && definitions_add_on_call(c, DEFINITION_SCHEDULE, true, &had, &err) != KAP_OK) {
-        kap_buf_addf(out, "      problem: schedules may still name this person: %s\n", err.msg);
-        definitions_done(&had);
-    }
-    for (size_t i = 0; i < staying->n; i++)
-        if (staying->v[i].kind == DEFINITION_SCHEDULE && names_person(&staying->v[i], person))
-            kap_buf_addf(out, "      problem: schedule %s still names this person\n", staying->v[i].id);
-    definitions_done(&had);
+        report(r, APPLY_REMOVED, d, "");
 }
 
 /* A directory without the folder says nothing about the kind, because many teams keep only their tasks in files. */
@@ -210,12 +168,8 @@ static void apply_missing_on_call(struct kap_client *c, const struct definitions
     struct kap_error err;
     if (wanted->has_folder[kind] && definitions_add_on_call(c, kind, false, &had, &err) != KAP_OK)
         apply_failed(r, definition_names[kind].one, "*", NULL, err.msg);
-    for (size_t i = 0; i < had.n; i++) {
-        KAP_AUTO_BUF struct kap_buf problems = { 0 };
-        if (prune && kind == DEFINITION_PERSON && !definitions_find(wanted, kind, had.v[i].id))
-            warn_of_schedules(c, wanted, had.v[i].id, &problems);
-        apply_missing(c, wanted, &had.v[i], prune, problems.n ? problems.p : "", r);
-    }
+    for (size_t i = 0; i < had.n; i++)
+        apply_missing(c, wanted, &had.v[i], prune, r);
     definitions_done(&had);
 }
 
@@ -228,14 +182,61 @@ static bool prune_is_safe(const struct definitions *wanted)
     return true;
 }
 
+static void report_layout(struct apply_run *r, const char *path, const char *message)
+{
+    if (given.prune) {
+        apply_failed(r, "directory", path, path, message);
+        return;
+    }
+    fprintf(stderr, "%s: warning: %s\n", path, message);
+    json_array_append_new(r->warnings,
+                          json_pack("{s:s, s:s, s:s}", "kind", "directory", "id", path, "message", message));
+}
+
+static void check_layout(const char *dir, const struct definitions *wanted, struct apply_run *r)
+{
+    struct kap_error err;
+    if (definitions_check_layout(dir, &err) != KAP_OK)
+        report_layout(r, dir, err.msg);
+    for (int kind = 0; kind < DEFINITION_KINDS; kind++)
+        if (wanted->ignored[kind])
+            report_layout(r, wanted->ignored[kind], DEFINITIONS_IN_SUBFOLDER);
+}
+
+/* Errors count only in a plan. Otherwise the server reports them when it refuses the change. */
+static void validate(struct kap_client *c, const struct definitions *wanted, struct apply_run *r)
+{
+    json_t *proposal = findings_make_proposal(wanted, given.prune), *finding;
+    if (given.plan)
+        json_object_set(proposal, "configures", r->sections);
+    json_t *findings = findings_fetch(c, proposal);
+    size_t i;
+    json_array_foreach(findings, i, finding)
+    {
+        struct definition *d = findings_find_subject(wanted, finding);
+        const char *message = kap_json_get_cstr(finding, "message");
+        if (!finding_is_error(finding)) {
+            finding_print(finding, d ? d->path : NULL, "warning");
+            json_array_append(r->warnings, finding);
+        } else if (given.plan && d && d->kind <= DEFINITION_HANDLER && !d->error) {
+            d->error = kap_strdup(message);
+        } else if (given.plan) {
+            apply_failed(r, kap_json_get_cstr(finding, "kind"), kap_json_get_cstr(finding, "id"), d ? d->path : NULL,
+                         message);
+        }
+    }
+    json_decref(findings);
+    json_decref(proposal);
+}
+
 static int finish_json(const struct apply_run *r)
 {
     const bool changes = r->n[APPLY_ADDED] + r->n[APPLY_CHANGED] + r->n[APPLY_REMOVED] > 0;
-    return kap_command_print_json(json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:O, s:O}", "plan", given.plan,
+    return kap_command_print_json(json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:O, s:O, s:O}", "plan", given.plan,
                                             "changed", changes, "added", (json_int_t)r->n[APPLY_ADDED], "updated",
                                             (json_int_t)r->n[APPLY_CHANGED], "removed", (json_int_t)r->n[APPLY_REMOVED],
                                             "unchanged", (json_int_t)r->unchanged, "failed", (json_int_t)r->failed,
-                                            "changes", r->changes, "errors", r->errors));
+                                            "changes", r->changes, "errors", r->errors, "warnings", r->warnings));
 }
 
 static int finish(struct apply_run *r)
@@ -244,16 +245,18 @@ static int finish(struct apply_run *r)
     kap_buf_addf(&r->out, "%zu %sadded, %zu %schanged, %zu %sremoved, %zu unchanged, %zu failed\n", r->n[APPLY_ADDED],
                  form, r->n[APPLY_CHANGED], form, r->n[APPLY_REMOVED], form, r->unchanged, r->failed);
     if (r->n[APPLY_LEFT] > 0 && !given.prune)
-        kap_buf_addf(&r->out, "%zu not in the directory: -prune removes them\n", r->n[APPLY_LEFT]);
+        kap_buf_addf(&r->out, "%zu not in the directory: -prune removes them, if their folder exists\n",
+                     r->n[APPLY_LEFT]);
     const int code = kap_command_json ? finish_json(r) : kap_command_print(&r->out);
     kap_buf_done(&r->out);
     json_decref(r->changes);
     json_decref(r->errors);
+    json_decref(r->warnings);
+    json_decref(r->sections);
     return r->failed > 0 ? KAP_EXIT_FAILED : code;
 }
 
-/* The directory stands before or behind the flags. NULL: *code is the end. */
-static const char *directory(const struct kap_command *self, char **args, size_t n, int *code)
+const char *apply_take_directory(const struct kap_command *self, char **args, size_t n, int *code)
 {
     struct kap_error err;
     size_t used = 0;
@@ -275,7 +278,7 @@ static const char *directory(const struct kap_command *self, char **args, size_t
 static int apply(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     int code = 0;
-    const char *dir = directory(self, args, n, &code);
+    const char *dir = apply_take_directory(self, args, n, &code);
     if (!dir)
         return code;
     struct definitions wanted, had;
@@ -286,10 +289,15 @@ static int apply(struct kap_client *c, const struct kap_command *self, char **ar
         definitions_done(&wanted);
         return kap_program_failed(&err);
     }
-    struct apply_run r = {
-        .plan = given.plan, .secrets = given.secrets, .changes = json_array(), .errors = json_array()
-    };
+    struct apply_run r = { .plan = given.plan,
+                           .secrets = given.secrets,
+                           .changes = json_array(),
+                           .errors = json_array(),
+                           .warnings = json_array(),
+                           .sections = json_array() };
     apply_access(c, dir, &r); /* tasks may need the configuration */
+    check_layout(dir, &wanted, &r);
+    validate(c, &wanted, &r);
     for (size_t i = 0; i < wanted.n && wanted.v[i].kind <= DEFINITION_HANDLER; i++) {
         const struct definition *d = &wanted.v[i];
         apply_one(c, d, definitions_find(&had, d->kind, d->id), &r);
@@ -299,7 +307,7 @@ static int apply(struct kap_client *c, const struct kap_command *self, char **ar
         fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
     /* Tasks are removed before their templates, and schedules before the people that they name. */
     for (size_t i = had.n; i-- > 0;)
-        apply_missing(c, &wanted, &had.v[i], given.prune && safe, "", &r);
+        apply_missing(c, &wanted, &had.v[i], given.prune && safe, &r);
     apply_missing_on_call(c, &wanted, DEFINITION_SCHEDULE, given.prune && safe, &r);
     apply_missing_on_call(c, &wanted, DEFINITION_PERSON, given.prune && safe, &r);
     definitions_done(&wanted);
@@ -307,139 +315,19 @@ static int apply(struct kap_client *c, const struct kap_command *self, char **ar
     return finish(&r);
 }
 
-/* ---- export ---- */
-
-static enum kap_status make_dir(const char *path, struct kap_error *err)
-{
-    if (mkdir(path, 0777) != 0 && errno != EEXIST)
-        return kap_fail(err, KAP_EIO, "cannot make %s: %s", path, strerror(errno));
-    return KAP_OK;
-}
-
-/* Handlers, contacts and scripts contain the keys of services. */
-static enum kap_status write_file(const char *path, struct kap_str text, struct kap_error *err)
-{
-    FILE *f = kap_create_private(path);
-    bool ok = f != NULL && fwrite(text.p, 1, text.n, f) == text.n;
-    if (f && fclose(f) != 0)
-        ok = false;
-    return ok ? KAP_OK : kap_fail(err, KAP_EIO, "cannot write %s: %s", path, strerror(errno));
-}
-
-/* A file of another definition would come back with the next apply. */
-static enum kap_status must_be_empty(const char *path, struct kap_error *err)
-{
-    DIR *d = opendir(path);
-    bool empty = true;
-    for (const struct dirent *e; d && (e = readdir(d)) != NULL;)
-        empty &= e->d_name[0] == '.';
-    if (d)
-        closedir(d);
-    return empty || given.force ? KAP_OK : kap_fail(err, KAP_ESTATE, "%s is not empty: -force writes into it", path);
-}
-
-/* The folders of people and schedules are made only if there are any. */
-static enum kap_status make_folders(const char *dir, const struct definitions *all, struct kap_error *err)
-{
-    KAP_TRY(make_dir(dir, err));
-    for (enum definition_kind kind = 0; kind < DEFINITION_KINDS; kind++) {
-        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, definition_names[kind].folder);
-        bool is_needed = kind <= DEFINITION_HANDLER;
-        for (size_t i = 0; i < all->n; i++)
-            is_needed |= all->v[i].kind == kind;
-        if (is_needed)
-            KAP_TRY(make_dir(folder, err));
-        KAP_TRY(must_be_empty(folder, err));
-    }
-    return KAP_OK;
-}
-
-/* The server hides options and the addresses of calendars from a reader, and applying such files would delete them.
- * Kapacitor 1.x has no /me and no readers. */
-static enum kap_status must_be_complete(struct kap_client *c, struct kap_error *err)
-{
-    json_t *me = NULL;
-    const enum kap_status st = kap_client_json(c, "GET", "/me", NULL, &me, err);
-    const bool is_reader = json_is_false(json_object_get(me, "may-change"));
-    json_decref(me);
-    if (is_reader)
-        return kap_fail(err, KAP_EDENIED,
-                        "the export would lack the options of handlers and contacts: it needs the permission api");
-    return st == KAP_ENOTFOUND ? KAP_OK : st;
-}
-
-/* `files` gets the text of each file under its path within the directory. */
-static enum kap_status collect_files(struct kap_client *c, struct definitions *all, json_t *files,
-                                     struct kap_error *err)
-{
-    bool has_secrets = false;
-    KAP_TRY(definitions_add_on_call(c, DEFINITION_SCHEDULE, true, all, err));
-    KAP_TRY(definitions_add_on_call(c, DEFINITION_PERSON, true, all, err));
-    for (size_t i = 0; i < all->n; i++) {
-        KAP_AUTO_BUF struct kap_buf name = { 0 };
-        KAP_AUTO_BUF struct kap_buf text = { 0 };
-        if (definition_file(&all->v[i], &name, &text, err) != KAP_OK)
-            return kap_wrap(err, "%s %s", definition_names[all->v[i].kind].one, all->v[i].id);
-        json_object_set_new_nocheck(files, name.p, json_stringn_nocheck(kap_buf_str(&text).p, text.n));
-        has_secrets |= all->v[i].kind >= DEFINITION_HANDLER;
-    }
-    return has_secrets ? must_be_complete(c, err) : KAP_OK;
-}
-
-static enum kap_status write_files(const char *dir, json_t *files, struct kap_error *err)
-{
-    const char *name;
-    const json_t *text;
-    json_object_foreach(files, name, text)
-    {
-        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, name);
-        KAP_TRY(write_file(path, kap_strn(json_string_value(text), json_string_length(text)), err));
-    }
-    return KAP_OK;
-}
-
-static int export_definitions(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
-{
-    int code = 0;
-    const char *dir = directory(self, args, n, &code);
-    if (!dir)
-        return code;
-    struct definitions all;
-    struct kap_error err;
-    if (definitions_fetch(c, &all, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    json_t *files = json_object();
-    enum kap_status st = collect_files(c, &all, files, &err);
-    if (st == KAP_OK)
-        st = make_folders(dir, &all, &err);
-    if (st == KAP_OK)
-        st = write_files(dir, files, &err);
-    KAP_AUTO_BUF struct kap_buf out = { 0 };
-    kap_buf_addf(&out, "%zu definitions written to %s\n", json_object_size(files), dir);
-    json_decref(files);
-    definitions_done(&all);
-    return st == KAP_OK ? kap_command_print(&out) : kap_program_failed(&err);
-}
-
 static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_BOOL, "plan", &given.plan, "Show what would change and change nothing." },
     { KAP_FLAG_STRING, "note", &given.note, "The reason for the changes; `kapacitor versions` shows it." },
     { KAP_FLAG_BOOL, "prune", &given.prune,
-      "Remove tasks, templates, handlers, people and schedules that the server has and the directory has not." },
+      "Remove the tasks, templates, handlers, people and schedules that their folder lacks, if it exists." },
     { KAP_FLAG_BOOL, "secrets", &given.secrets,
       "Also write passwords and other secrets that are set already: they cannot be compared." },
     KAP_JSON_FLAG,
-    { 0 },
-};
-static const struct kap_flag export_flags[] = {
-    { KAP_FLAG_BOOL, "force", &given.force, "Write into a directory that holds definitions already." },
     { 0 },
 };
 
 const struct kap_command kap_apply_commands[] = {
     { "apply", "Apply a directory of tasks, templates, handlers, users, schedules and configuration to the server.",
       "[options] DIR", apply_flags, apply },
-    { "export", "Write all tasks, templates, handlers, people and schedules to a directory, as apply reads them.",
-      "[options] DIR", export_flags, export_definitions },
     { 0 },
 };

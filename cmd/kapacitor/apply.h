@@ -2,7 +2,7 @@
 #ifndef KAP_CMD_KAPACITOR_APPLY_H
 #define KAP_CMD_KAPACITOR_APPLY_H
 
-#include "client/http.h"
+#include "commands.h"
 
 enum apply_change { APPLY_ADDED, APPLY_CHANGED, APPLY_REMOVED, APPLY_LEFT, APPLY_CHANGES };
 
@@ -10,8 +10,9 @@ struct apply_run {
     bool plan;    /* nothing is changed */
     bool secrets; /* those that are set are written again */
     size_t n[APPLY_CHANGES], unchanged, failed;
-    struct kap_buf out;       /* the report as text */
-    json_t *changes, *errors; /* and as JSON */
+    struct kap_buf out;                  /* the report as text */
+    json_t *changes, *errors, *warnings; /* and as JSON */
+    json_t *sections;                    /* of the configuration that change */
 };
 
 /* `difference`: lines, each with its end; or "". */
@@ -26,5 +27,9 @@ void apply_failed(struct apply_run *r, const char *kind, const char *id, const c
  *     DIR/people/NAME.yaml, DIR/schedules/NAME.yaml    who may be on call, and who is
  */
 void apply_access(struct kap_client *c, const char *dir, struct apply_run *r);
+/* Validates one file of the folder "config" or "users" without a server. */
+enum kap_status apply_check_file(const char *folder, const char *path, struct kap_error *err);
+/* The directory stands before or behind the flags. NULL: *code is the exit code. */
+const char *apply_take_directory(const struct kap_command *self, char **args, size_t n, int *code);
 
 #endif

@@ -1,9 +1,14 @@
 /* The part of `apply` that adds and changes configuration, users, people and schedules. */
 #include "apply.h"
+#include "alerts/handlers/handlers.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "client/program.h"
+#include "config/config.h"
+#include "config/definitions/users.h"
 #include "oncall/read.h"
+#include "server/registry.h"
 
 #include <dirent.h>
 
@@ -92,8 +97,54 @@ static json_t *missing_options(const json_t *wanted, const json_t *element, bool
     return set;
 }
 
+/* The section that a file is named after; it belongs to *ret_config. */
+static enum kap_status find_section(const struct file *f, struct kap_config **ret_config,
+                                    const struct kap_section **ret, struct kap_error *err)
+{
+    static const char *const no_variables[] = { NULL };
+    const struct kap_config_args args = { .path = "/dev/null",
+                                          .hostname = "localhost",
+                                          .env = no_variables,
+                                          .handlers = kap_handler_types,
+                                          .sections = kap_daemon_sections };
+    const struct kap_str name = kap_strn(f->id, strcspn(f->id, "@"));
+    KAP_TRY(kap_config_load(&args, ret_config, err));
+    for (size_t i = 0; (*ret = kap_config_overridable(*ret_config, i)); i++)
+        if (kap_str_is(name, (*ret)->name))
+            return KAP_OK;
+    return kap_fail(err, KAP_EINVAL, "the API can change no section \"%.*s\"", KAP_STR_ARG(name));
+}
+
+static enum kap_status check_options(const struct file *f, const struct kap_section *section, struct kap_error *err)
+{
+    for (void *it = json_object_iter(f->body); it; it = json_object_iter_next(f->body, it)) {
+        const struct kap_prop *p = section->props;
+        while (p->kind != KAP_PROP_END && !(p->option && strcasecmp(p->option, json_object_iter_key(it)) == 0))
+            p++;
+        if (p->kind == KAP_PROP_END)
+            return kap_fail(err, KAP_EINVAL, "[%s] has no option \"%s\"", section->name, json_object_iter_key(it));
+    }
+    return KAP_OK;
+}
+
+/* Adds the key that names the element, such as the workspace of slack@ops.yaml. */
+static enum kap_status complete_config(const struct file *f, bool checks_options, struct kap_error *err)
+{
+    struct kap_config *config = NULL;
+    const struct kap_section *section = NULL;
+    const char *at = strchr(f->id, '@');
+    enum kap_status st = find_section(f, &config, &section, err);
+    if (section && checks_options)
+        st = check_options(f, section, err);
+    if (section && at && section->element_key && !json_object_get(f->body, section->element_key))
+        json_object_set_new(f->body, section->element_key, json_string(at + 1));
+    kap_config_free(config);
+    return st;
+}
+
 static enum kap_status add_element(struct kap_client *c, const char *path, const struct file *f, struct kap_error *err)
 {
+    KAP_TRY(complete_config(f, false, err));
     json_t *body = json_pack("{s:O}", "add", f->body);
     const enum kap_status st = kap_client_json(c, "POST", path, body, NULL, err);
     json_decref(body);
@@ -114,7 +165,8 @@ static enum kap_status apply_config(struct kap_client *c, const struct file *f, 
     kap_client_escape(&path, name);
     enum kap_status st = kap_client_json(c, "GET", path.p, NULL, &element, err);
     if (st == KAP_ENOTFOUND && *name) {
-        st = r->plan ? KAP_OK : add_element(c, section.p, f, err);
+        json_array_append_new(r->sections, json_string(section_name));
+        st = r->plan ? complete_config(f, true, err) : add_element(c, section.p, f, err);
         if (st == KAP_OK)
             apply_report(r, APPLY_ADDED, "config", f->id, "");
         return st;
@@ -123,8 +175,10 @@ static enum kap_status apply_config(struct kap_client *c, const struct file *f, 
     json_t *set = missing_options(f->body, element, r->secrets, &why);
     json_t *body = json_pack("{s:O}", "set", set);
     const bool changes = json_object_size(set) > 0;
-    if (changes && !r->plan)
-        st = kap_client_json(c, "POST", path.p, body, NULL, err);
+    if (changes) {
+        json_array_append_new(r->sections, json_string(section_name));
+        st = r->plan ? complete_config(f, true, err) : kap_client_json(c, "POST", path.p, body, NULL, err);
+    }
     if (changes && st == KAP_OK)
         apply_report(r, APPLY_CHANGED, "config", f->id, why.p);
     r->unchanged += !changes;
@@ -268,6 +322,38 @@ static enum kap_status read_body(struct file *f, struct kap_error *err)
     KAP_TRY(kap_program_read(f->path, &text, err));
     KAP_TRY(kap_yaml_read(kap_buf_str(&text), NULL, &f->body, err));
     return json_is_object(f->body) ? KAP_OK : kap_fail(err, KAP_EINVAL, "must be a mapping of keys to values");
+}
+
+static enum kap_status check_user(const struct file *f, struct kap_error *err)
+{
+    static const char *const known[] = { "name", "type", "permissions", "password", "password-file", NULL };
+    const json_t *permissions = json_object_get(f->body, "permissions");
+    const struct kap_str type = kap_json_get_str(f->body, "type");
+    unsigned bits = 0;
+    KAP_TRY(kap_on_call_members(f->body, known, err));
+    if (!kap_user_name_valid(kap_str(f->id)))
+        return kap_fail(err, KAP_EINVAL, "\"%s\" is no valid name of a user", f->id);
+    if (type.n && !kap_str_is(type, "normal") && !kap_str_is(type, "admin"))
+        return kap_fail(err, KAP_EINVAL, "the type must be normal or admin, not \"%s\"", type.p);
+    for (size_t i = 0; i < json_array_size(permissions); i++) {
+        const struct kap_str name = kap_json_text(json_array_get(permissions, i));
+        if (!kap_permission_parse(name, &bits))
+            return kap_fail(err, KAP_EINVAL, "unknown permission \"%s\"", name.p);
+    }
+    return KAP_OK;
+}
+
+enum kap_status apply_check_file(const char *folder, const char *path, struct kap_error *err)
+{
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    struct file f = { kap_strdup(path), kap_strndup(name, (size_t)(strrchr(name, '.') - name)) };
+    enum kap_status st = read_body(&f, err);
+    if (st == KAP_OK)
+        st = strcmp(folder, "users") == 0 ? check_user(&f, err) : complete_config(&f, true, err);
+    json_decref(f.body);
+    kap_free(f.path);
+    kap_free(f.id);
+    return st;
 }
 
 static void apply_file(struct kap_client *c, const struct kind *k, const char *folder, const char *name,

@@ -35,9 +35,11 @@ static void add_parameter(struct kap_buf *path, const char *name, const char *va
 static void write_change(const json_t *o, struct kap_buf *out)
 {
     const char *who = kap_json_get_cstr(o, "user"), *from = kap_json_get_cstr(o, "address");
-    kap_buf_addf(out, "%s %s%s%s %s by %s%s%s at %s\n", kap_json_get_cstr(o, "time"), kap_json_get_cstr(o, "kind"),
-                 *kap_json_get_cstr(o, "id") ? " " : "", kap_json_get_cstr(o, "id"), kap_json_get_cstr(o, "change"),
-                 *who ? who : "(unknown)", *from ? " from " : "", from, kap_json_get_cstr(o, "host"));
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    kap_buf_addf(out, "%s %s%s%s %s by %s%s%s at %s\n", kap_command_shorten_time(kap_json_get_cstr(o, "time"), &time),
+                 kap_json_get_cstr(o, "kind"), *kap_json_get_cstr(o, "id") ? " " : "", kap_json_get_cstr(o, "id"),
+                 kap_json_get_cstr(o, "change"), *who ? who : "(unknown)", *from ? " from " : "", from,
+                 kap_json_get_cstr(o, "host"));
     for (const char *line = kap_json_get_cstr(o, "difference"); *line;) {
         const size_t n = strcspn(line, "\n");
         kap_buf_addf(out, "    %.*s\n", (int)n, line);

@@ -2,6 +2,8 @@
 #include "base/mem.h"
 #include "commands.h"
 
+#include <stdio.h>
+
 #define PAGE 100
 #define MAX_OBJECTS 1000000
 
@@ -144,15 +146,26 @@ static int change(struct kap_client *c, const struct kap_command *self, char **a
 
 /* --- delete --- */
 
+/* As in Kapacitor this is no error, so that scripts can delete what may not exist. */
+static void warn_if_none(const json_t *found, const char *what, const char *pattern)
+{
+    if (json_array_size(found) == 0)
+        fprintf(stderr, "warning: there is no %s \"%s\"\n", what, pattern);
+}
+
 static enum kap_status delete_listed(struct kap_client *c, const char *path, const char *member, char **patterns,
                                      size_t n, const char *query, const char *what, struct kap_error *err)
 {
-    json_t *all;
-    KAP_TRY(kap_command_list(c, path, member, patterns, n, query, &all, err));
     KAP_AUTO_FREE char *doing = kap_asprintf("deleting %s", what);
-    const enum kap_status st = delete_each(c, path, all, doing, err);
-    json_decref(all);
-    return st;
+    for (size_t i = 0; i < n; i++) {
+        json_t *all;
+        KAP_TRY(kap_command_list(c, path, member, &patterns[i], 1, query, &all, err));
+        warn_if_none(all, what, patterns[i]);
+        const enum kap_status st = delete_each(c, path, all, doing, err);
+        json_decref(all);
+        KAP_TRY(st);
+    }
+    return KAP_OK;
 }
 
 /* Topics and their handlers come without pages. */
@@ -166,6 +179,7 @@ static enum kap_status delete_unpaged(struct kap_client *c, const char *path, co
         kap_buf_addf(&url, "%s?pattern=", path);
         kap_client_escape(&url, patterns[i]);
         KAP_TRY(kap_client_json(c, "GET", url.p, NULL, &answer, err));
+        warn_if_none(json_object_get(answer, member), what, patterns[i]);
         const enum kap_status st = delete_each(c, path, json_object_get(answer, member), doing, err);
         json_decref(answer);
         KAP_TRY(st);

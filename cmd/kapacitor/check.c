@@ -1,18 +1,25 @@
-/* check: finds errors of a script without a server. */
+/* check: finds mistakes in scripts, other definitions and directories of them without a server. */
 #include "alerts/handlers/handlers.h"
+#include "api/validation/validation.h"
+#include "apply.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "commands.h"
 #include "config/config.h"
+#include "config/definitions/files.h"
 #include "server/registry.h"
-#include "definitions.h"
+#include "findings.h"
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/json.h"
 #include "lang/tick/tick.h"
 #include "stream/nodes/cautions.h"
+#include "tasks/files.h"
 
+#include <dirent.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 static struct {
     const char *vars;
@@ -25,6 +32,7 @@ static struct {
 struct checked {
     const char *path;
     struct kap_buf text;
+    bool is_template;
     size_t mistakes;
 };
 
@@ -35,7 +43,8 @@ static void report(const struct checked *f, const char *kind, const char *messag
     if (strncmp(message, f->path, n) == 0 && strncmp(message + n, ": ", 2) == 0) /* of a file that cannot be read */
         message += n + 2;
     kap_buf_addf(&b, "%s: %s: %s\n", f->path, kind, message);
-    (void)kap_tick_error_excerpt(&b, kap_buf_str(&f->text), message, hint);
+    if (f->text.n)
+        (void)kap_tick_error_excerpt(&b, kap_buf_str(&f->text), message, hint);
     if (hint && hint->text[0])
         kap_buf_addf(&b, "      %s\n", hint->text);
     fputs(b.p, stderr);
@@ -80,17 +89,15 @@ static void caution(void *ctx, const struct kap_graph_node *node, const char *te
     report(ctx, "warning", message, NULL);
 }
 
-static enum kap_status read_config(struct kap_error *err)
+static enum kap_status read_config(struct kap_config **ret, struct kap_error *err)
 {
     const struct kap_config_args args = { .path = given.config,
                                           .handlers = kap_handler_types,
                                           .sections = kap_daemon_sections };
-    struct kap_config *config;
     if (!given.config)
         return KAP_OK;
-    KAP_TRY(kap_config_load(&args, &config, err));
-    given.defaults = kap_node_defaults_of(config);
-    kap_config_free(config);
+    KAP_TRY(kap_config_load(&args, ret, err));
+    given.defaults = kap_node_defaults_of(*ret);
     return KAP_OK;
 }
 
@@ -132,7 +139,7 @@ static enum kap_status evaluate(struct checked *f, struct kap_tick_script *scrip
     const struct kap_tick_options opt = { .registry = &registry,
                                           .type = KAP_TASK_INVALID,
                                           .vars = vars,
-                                          .is_template = given.is_template,
+                                          .is_template = f->is_template,
                                           .warn = warn,
                                           .warn_ctx = f };
     struct kap_graph *graph;
@@ -144,22 +151,12 @@ static enum kap_status evaluate(struct checked *f, struct kap_tick_script *scrip
     return KAP_OK;
 }
 
-static void check_file(struct checked *f, const struct kap_tick_vars *vars)
+static void check_script(struct checked *f, const struct kap_tick_vars *vars)
 {
     struct kap_tick_script *script;
     struct kap_tick_hint hint = { 0 };
     struct kap_error err;
     enum kap_status st = kap_program_read(f->path, &f->text, &err);
-    const bool is_script = !kap_str_has_extension(kap_str(f->path), ".yaml") &&
-                           !kap_str_has_extension(kap_str(f->path), ".yml") &&
-                           !kap_str_has_extension(kap_str(f->path), ".json");
-    if (st == KAP_OK && !is_script) {
-        if (definition_check(kap_buf_str(&f->text), &err) == KAP_OK)
-            return;
-        f->mistakes++;
-        fprintf(stderr, "%s: error: %s\n", f->path, err.msg);
-        return;
-    }
     if (st == KAP_OK)
         st = kap_tick_parse(kap_buf_str(&f->text), &script, &err);
     if (st == KAP_OK) {
@@ -172,33 +169,207 @@ static void check_file(struct checked *f, const struct kap_tick_vars *vars)
     report(f, "error", err.msg, &hint);
 }
 
+/* --- definitions --- */
+
+struct check_run {
+    struct kap_config *config; /* NULL: none is given */
+    struct kap_tick_vars vars;
+    struct definitions files; /* that are given one by one */
+    size_t mistakes;
+};
+
+static void report_file(struct check_run *r, const char *path, bool is_error, const char *message)
+{
+    report(&(struct checked){ .path = path }, is_error ? "error" : "warning", message, NULL);
+    r->mistakes += is_error;
+}
+
+static bool is_tree(const char *path)
+{
+    const struct kap_str s = kap_str(path);
+    return kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") || kap_str_has_extension(s, ".json");
+}
+
+/* The mistakes within a file that is a script have been shown with their lines. */
+static void validate(struct check_run *r, const struct definitions *all, json_t *sections)
+{
+    json_t *proposal = findings_make_proposal(all, true), *finding;
+    json_object_set(proposal, "configures", sections);
+    json_t *findings = kap_validate_proposal(&(struct kap_validation_site){ &kap_client_registry, r->config },
+                                             proposal);
+    size_t i;
+    json_array_foreach(findings, i, finding)
+    {
+        const struct definition *d = findings_find_subject(all, finding);
+        const bool is_error = given.strict || finding_is_error(finding);
+        if (!d || (!is_tree(d->path) && kap_str_is(kap_json_get_str(finding, "check"), "script")))
+            continue;
+        finding_print(finding, d->path, is_error ? "error" : "warning");
+        r->mistakes += is_error;
+    }
+    json_decref(findings);
+    json_decref(proposal);
+}
+
+/* `names` gets the names of the files up to '@' or '.'; it may be NULL. */
+static void check_folder(struct check_run *r, const char *dir, const char *name, json_t *names)
+{
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, name);
+    struct dirent **entries = NULL;
+    struct kap_error err;
+    const int n = scandir(folder, &entries, NULL, alphasort);
+    for (int i = 0; i < n; i++) {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, entries[i]->d_name);
+        if (is_tree(path) && apply_check_file(name, path, &err) != KAP_OK)
+            report_file(r, path, true, err.msg);
+        json_array_append_new(names, json_stringn(entries[i]->d_name, strcspn(entries[i]->d_name, "@.")));
+        free(entries[i]);
+    }
+    free(entries);
+}
+
+static void check_directory(struct check_run *r, const char *dir)
+{
+    struct definitions all;
+    struct kap_error err;
+    if (definitions_check_layout(dir, &err) != KAP_OK || definitions_read(dir, &all, &err) != KAP_OK) {
+        report_file(r, dir, true, err.msg);
+        return;
+    }
+    for (int kind = 0; kind < DEFINITION_KINDS; kind++)
+        if (all.ignored[kind])
+            report_file(r, all.ignored[kind], given.strict, DEFINITIONS_IN_SUBFOLDER);
+    for (size_t i = 0; i < all.n; i++) {
+        struct checked f = { .path = all.v[i].path, .is_template = all.v[i].kind == DEFINITION_TEMPLATE };
+        if (!is_tree(f.path))
+            check_script(&f, NULL);
+        if (all.v[i].error && f.mistakes == 0)
+            report_file(r, f.path, true, all.v[i].error);
+        r->mistakes += f.mistakes;
+        kap_buf_done(&f.text);
+    }
+    json_t *sections = json_array();
+    check_folder(r, dir, "config", sections);
+    check_folder(r, dir, "users", NULL);
+    validate(r, &all, sections);
+    json_decref(sections);
+    definitions_done(&all);
+}
+
+/* Takes `body`. A single task has its path as its ID, as it may be defined under any name. */
+static void add_task(struct check_run *r, const char *path, json_t *body)
+{
+    KAP_GROW(r->files.v, r->files.cap, r->files.n + 1);
+    r->files.v[r->files.n++] = (struct definition){ DEFINITION_TASK, kap_strdup(path), kap_strdup(path), body };
+}
+
+static bool is_in_folder(const char *path, const char *folder)
+{
+    KAP_AUTO_FREE char *whole = realpath(path, NULL), *end = kap_asprintf("/%s", folder);
+    return whole && kap_str_has_suffix(kap_strn(whole, (size_t)(strrchr(whole, '/') - whole)), kap_str(end));
+}
+
+/* The members of the first document tell the kind of a single file, or else its folder does. */
+static enum kap_status add_tree(struct check_run *r, const char *path, struct kap_str text, const json_t *first,
+                                struct kap_error *err)
+{
+    json_t *task;
+    if (json_object_get(first, "template-id") || json_object_get(first, "script")) {
+        KAP_TRY(kap_task_file_read(text, &task, err));
+        add_task(r, path, task);
+    } else if (!json_object_get(first, "kind") && is_in_folder(path, "config")) {
+        return apply_check_file("config", path, err);
+    } else if (json_object_get(first, "topic") || json_object_get(first, "kind")) {
+        definitions_add_file(&r->files, DEFINITION_HANDLER, path);
+    } else if (json_object_get(first, "contacts") || is_in_folder(path, "people")) {
+        definitions_add_file(&r->files, DEFINITION_PERSON, path);
+    } else if (json_object_get(first, "rotations") || json_object_get(first, "calendar") ||
+               is_in_folder(path, "schedules")) {
+        definitions_add_file(&r->files, DEFINITION_SCHEDULE, path);
+    } else if (json_object_get(first, "permissions") || is_in_folder(path, "users")) {
+        return apply_check_file("users", path, err);
+    } else {
+        return kap_fail(err, KAP_EINVAL,
+                        "is neither a handler, with topic and kind, nor a task, with template-id or script, nor a "
+                        "person, a schedule or a user");
+    }
+    return KAP_OK;
+}
+
+static void check_tree(struct check_run *r, const char *path)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_error err;
+    json_t *documents = NULL;
+    const size_t before = r->files.n;
+    const enum kap_status st = kap_program_read(path, &text, &err);
+    if (st == KAP_OK && kap_task_file_is_test(path, kap_buf_str(&text)))
+        return;
+    if (st != KAP_OK || kap_handler_file_read(kap_buf_str(&text), &documents, &err) != KAP_OK ||
+        add_tree(r, path, kap_buf_str(&text), json_array_get(documents, 0), &err) != KAP_OK)
+        report_file(r, path, true, err.msg);
+    for (size_t i = before; i < r->files.n; i++)
+        if (r->files.v[i].error)
+            report_file(r, path, true, r->files.v[i].error);
+    json_decref(documents);
+}
+
+static void check_single_script(struct check_run *r, const char *path)
+{
+    struct checked f = { .path = path, .is_template = given.is_template };
+    struct kap_json_tree tree;
+    struct kap_json j;
+    check_script(&f, &r->vars);
+    r->mistakes += f.mistakes;
+    if (!f.is_template) {
+        kap_json_tree_init(&j, &tree);
+        kap_json_object(&j);
+        kap_json_member_str(&j, "script", kap_buf_str(&f.text));
+        kap_json_key(&j, "vars");
+        kap_tick_vars_json(&j, &r->vars, false);
+        kap_json_object_end(&j);
+        add_task(r, path, kap_json_tree_done(&j));
+    }
+    kap_buf_done(&f.text);
+}
+
+static int check_paths(struct check_run *r, char **paths, size_t n)
+{
+    struct stat info;
+    for (size_t i = 0; i < n; i++) {
+        if (stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode))
+            check_directory(r, paths[i]);
+        else if (is_tree(paths[i]))
+            check_tree(r, paths[i]);
+        else
+            check_single_script(r, paths[i]);
+    }
+    definitions_sort(&r->files);
+    validate(r, &r->files, NULL);
+    definitions_done(&r->files);
+    return r->mistakes > 0;
+}
+
 static int check(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
-    size_t used;
     struct kap_error err;
-    if (kap_flags_parse(self->flags, args, n, &used, &err) != KAP_OK)
+    if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
         return kap_command_misused(self, err.msg);
-    if (used == n)
+    if (n == 0)
         return kap_command_misused(self, "Must provide at least one file.");
     if (given.pipeline && strcmp(given.pipeline, "dot") != 0 && strcmp(given.pipeline, "json") != 0)
         return kap_command_misused(self, "-pipeline is dot or json.");
-    struct kap_tick_vars vars = { 0 };
-    if (read_config(&err) != KAP_OK || read_vars(&vars, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    size_t mistakes = 0;
-    for (size_t i = used; i < n; i++) {
-        struct checked f = { .path = args[i] };
-        check_file(&f, &vars);
-        mistakes += f.mistakes;
-        kap_buf_done(&f.text);
-    }
-    kap_tick_vars_done(&vars);
-    return mistakes > 0;
+    struct check_run r = { 0 };
+    const bool is_ready = read_config(&r.config, &err) == KAP_OK && read_vars(&r.vars, &err) == KAP_OK;
+    const int code = is_ready ? check_paths(&r, args, n) : kap_program_failed(&err);
+    kap_tick_vars_done(&r.vars);
+    kap_config_free(r.config);
+    return code;
 }
 
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "config", &given.config,
-      "A kapacitor.conf: warn of options of [task] that the scripts lack there." },
+      "A kapacitor.conf: warn of services and of options of [task] that it lacks." },
     { KAP_FLAG_STRING, "pipeline", &given.pipeline, "Show the pipeline of each valid file: dot or json." },
     { KAP_FLAG_BOOL, "strict", &given.strict, "Warnings are errors." },
     { KAP_FLAG_BOOL, "template", &given.is_template, "The files are templates: vars need no values." },
@@ -207,7 +378,7 @@ static const struct kap_flag flags[] = {
 };
 
 const struct kap_command kap_check_commands[] = {
-    { "check", "Check TICKscripts, handler and task files without a server. The exit code is 1 when there are errors.",
-      "[options] FILE..", flags, check, "<files>" },
+    { "check", "Check scripts, other definitions, or a directory for apply, without a server. Errors give exit code 1.",
+      "[options] FILE|DIR..", flags, check, "<files>" },
     { 0 },
 };

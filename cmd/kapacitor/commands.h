@@ -21,7 +21,7 @@ extern const struct kap_command kap_define_commands[], kap_change_commands[], ka
     kap_backtest_commands[], kap_apply_commands[], kap_show_commands[], kap_top_commands[], kap_insight_commands[],
     kap_server_commands[], kap_alert_commands[], kap_open_alert_commands[], kap_replay_commands[],
     kap_service_commands[], kap_completion_commands[], kap_user_commands[], kap_compare_commands[],
-    kap_audit_commands[], kap_version_commands[], kap_oncall_commands[];
+    kap_audit_commands[], kap_version_commands[], kap_oncall_commands[], kap_export_commands[], kap_silence_commands[];
 /* For `kapacitor completion`. */
 void kap_completion_zsh(struct kap_buf *out);
 void kap_completion_fish(struct kap_buf *out);
@@ -44,6 +44,8 @@ extern bool kap_command_json;
     }
 /* Prints the value as JSON, as a whole, and ends the command; takes it. */
 int kap_command_print_json(json_t *value);
+/* For tables: a time of the API without its fraction of a second, in `out`. Another text is returned as it is. */
+const char *kap_command_shorten_time(const char *text, struct kap_buf *out);
 /* Prints and ends the command. */
 int kap_command_print(const struct kap_buf *out);
 

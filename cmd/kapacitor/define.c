@@ -1,12 +1,10 @@
 /* define, define-template, define-topic-handler. */
-#include "base/duration.h"
+#include "api/validation/validation.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "commands.h"
-#include "definitions.h"
-#include "server/registry.h"
-#include "lang/pipeline/bind.h"
-#include "lang/pipeline/handler.h"
+#include "findings.h"
 #include "tasks/dbrp.h"
 #include "tasks/files.h"
 
@@ -139,18 +137,15 @@ static int script_failed(const struct kap_error *err, const json_t *body, bool i
     return KAP_EXIT_FAILED;
 }
 
-/* What the server accepts, as the reference does, although it is sure to fail once the task runs. */
-static void show_warnings(struct kap_client *c, const char *path)
+/* Shows what the server has accepted, as the reference does, although it will not work. Takes `definitions`. */
+static void show_warnings(struct kap_client *c, const char *kinds, json_t *definitions)
 {
-    KAP_AUTO_FREE char *query = kap_asprintf("%s?warnings=true", path);
-    json_t *task = NULL;
-    if (kap_client_json(c, "GET", query, NULL, &task, NULL) != KAP_OK)
-        return; /* another server than ours may not know the parameter */
-    size_t i;
-    json_t *text;
-    json_array_foreach(json_object_get(task, "warnings"), i, text)
-        fprintf(stderr, "warning: %s\n", json_string_value(text));
-    json_decref(task);
+    json_t *proposal = json_pack("{s:o}", kinds, definitions), *findings = findings_fetch(c, proposal);
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        if (!finding_is_error(json_array_get(findings, i)))
+            finding_print(json_array_get(findings, i), NULL, "warning");
+    json_decref(findings);
+    json_decref(proposal);
 }
 
 /* The ID stands first; flags follow it. False: *code is the end. */
@@ -189,7 +184,7 @@ static int define(struct kap_client *c, const struct kap_command *self, char **a
         st = create_or_change(c, "/tasks", args[0], body, !given.no_reload, &path, &err);
     code = st == KAP_OK ? 0 : script_failed(&err, body, false);
     if (st == KAP_OK)
-        show_warnings(c, path.p);
+        show_warnings(c, "tasks", json_pack("{s:O}", args[0], json_object_get(body, "script") ? body : json_null()));
     json_decref(body);
     return code;
 }
@@ -207,6 +202,8 @@ static int define_template(struct kap_client *c, const struct kap_command *self,
     if (st == KAP_OK)
         st = create_or_change(c, "/templates", args[0], body, false, &path, &err);
     code = st == KAP_OK ? 0 : script_failed(&err, body, true);
+    if (st == KAP_OK)
+        show_warnings(c, "templates", json_pack("{s:O}", args[0], body));
     json_decref(body);
     return code;
 }
@@ -230,38 +227,10 @@ static enum kap_status put_handler(struct kap_client *c, const json_t *spec, str
     return there == KAP_ENOTFOUND ? kap_client_json(c, "POST", list.p, spec, NULL, err) : there;
 }
 
-/* Some services have ended. The user may have a replacement for them, so this is no error. */
-static void report_if_gone(const json_t *spec)
-{
-    const char *kind = json_string_value(json_object_get(spec, "kind"));
-    for (const struct kap_handler_type *const *t = kap_daemon_registry.handlers; kind && *t; t++)
-        if (strcmp((*t)->kind, kind) == 0 && (*t)->gone)
-            fprintf(stderr, "warning: %s: %s\n", kind, (*t)->gone);
-}
-
-/* "interval: 10" is ten nanoseconds. */
-static void report_short_durations(const json_t *spec)
-{
-    const char *kind = json_string_value(json_object_get(spec, "kind")), *key;
-    json_t *value;
-    for (const struct kap_handler_type *const *t = kap_daemon_registry.handlers; kind && *t; t++) {
-        for (const struct kap_prop *p = (*t)->props; strcmp((*t)->kind, kind) == 0 && p->kind != KAP_PROP_END; p++) {
-            json_object_foreach(json_object_get(spec, "options"), key, value)
-            {
-                const json_int_t ns = json_integer_value(value);
-                if (p->kind == KAP_PROP_DURATION && p->option && kap_bind_key_is(kap_str(key), p->option) && ns > 0 &&
-                    ns < KAP_MS)
-                    fprintf(stderr, "warning: %s: %lld is in nanoseconds; write %llds for seconds\n", key,
-                            (long long)ns, (long long)ns);
-            }
-        }
-    }
-}
-
 static void add_kind_meant(const json_t *spec, struct kap_error *err)
 {
     const char *kind = json_string_value(json_object_get(spec, "kind")),
-               *meant = kind ? handler_kind_meant(kind) : NULL;
+               *meant = kind ? kap_suggest_handler_kind(kind) : NULL;
     const struct kap_error why = *err;
     if (meant)
         (void)kap_fail(err, KAP_EINVAL, "%s, did you mean \"%s\"?", why.msg, meant);
@@ -272,18 +241,21 @@ static int define_topic_handler(struct kap_client *c, const struct kap_command *
     if (n != 1)
         return kap_command_misused(self, "Must provide a path to a handler file.");
     struct kap_error err;
-    json_t *list = NULL;
+    json_t *list = NULL, *defined = json_object();
     enum kap_status st = read_file(args[0], kap_handler_file_read, &list, &err);
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++) {
         json_t *spec = json_array_get(list, i);
         st = put_handler(c, spec, &err);
-        if (st == KAP_OK) {
-            report_if_gone(spec);
-            report_short_durations(spec);
-        } else {
+        KAP_AUTO_FREE char *key = kap_asprintf("%s/%s", kap_json_get_cstr(spec, "topic"),
+                                               kap_json_get_cstr(spec, "id"));
+        if (st == KAP_OK)
+            json_object_set(defined, key, spec);
+        else
             add_kind_meant(spec, &err);
-        }
     }
+    if (json_object_size(defined))
+        show_warnings(c, "handlers", json_incref(defined));
+    json_decref(defined);
     json_decref(list);
     return st == KAP_OK ? 0 : kap_program_failed(&err);
 }

@@ -1,7 +1,7 @@
 #include "definitions.h"
 
-#include "alerts/notify/match.h"
 #include "alerts/notify/spec.h"
+#include "api/validation/validation.h"
 #include "base/diff.h"
 #include "base/duration.h"
 #include "base/json_member.h"
@@ -10,6 +10,7 @@
 #include "base/yaml.h"
 #include "client/program.h"
 #include "commands.h"
+#include "oncall/read.h"
 #include "server/registry.h"
 #include "lang/pipeline/handler.h"
 #include "tasks/files.h"
@@ -17,6 +18,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <unistd.h>
 
 const struct definition_names definition_names[DEFINITION_KINDS] = {
     [DEFINITION_TEMPLATE] = { "template", "templates", "/templates" },
@@ -34,6 +36,8 @@ void definitions_done(struct definitions *d)
         kap_free(d->v[i].error);
         json_decref(d->v[i].body);
     }
+    for (int kind = 0; kind < DEFINITION_KINDS; kind++)
+        kap_free(d->ignored[kind]);
     kap_free(d->v);
     *d = (struct definitions){ 0 };
 }
@@ -51,7 +55,7 @@ static int in_order(const void *a, const void *b)
     return order == 0 && x->path && y->path ? strcmp(x->path, y->path) : order;
 }
 
-static void sort(struct definitions *d)
+void definitions_sort(struct definitions *d)
 {
     if (d->n > 0)
         qsort(d->v, d->n, sizeof *d->v, in_order);
@@ -123,83 +127,16 @@ static enum kap_status read_task_file(struct kap_str text, const char *id, json_
     return KAP_OK;
 }
 
-static enum kap_status read_options(const struct kap_handler_type *type, const json_t *json, void *options,
-                                    struct kap_arena *arena, struct kap_error *err)
-{
-    struct kap_error why;
-    const enum kap_status st = kap_handler_options_read(type, json, options, arena, &why);
-    const char *meant = st == KAP_OK ? NULL : kap_handler_option_meant(type, json);
-    if (st == KAP_OK)
-        return KAP_OK;
-    return meant ? kap_fail(err, st, "%s, did you mean \"%s\"?", why.msg, meant) : kap_fail(err, st, "%s", why.msg);
-}
-
-const char *handler_kind_meant(const char *kind)
-{
-    const char *names[64];
-    size_t n = 0;
-    for (const struct kap_handler_type *const *t = kap_daemon_registry.handlers; *t && n < KAP_COUNT(names); t++) {
-        if (strcmp((*t)->kind, kind) == 0)
-            return NULL;
-        if ((*t)->method && strcasecmp((*t)->method, kind) == 0)
-            return (*t)->kind;
-        names[n++] = (*t)->kind;
-    }
-    const int near = kap_closest(kind, names, n);
-    return near >= 0 ? names[near] : NULL;
-}
-
-static enum kap_status check_handler(const struct kap_handler_spec *spec, struct kap_error *err)
-{
-    KAP_TRY(kap_handler_spec_check(spec, err));
-    const struct kap_handler_type *const *t = kap_daemon_registry.handlers;
-    while (*t && strcmp((*t)->kind, spec->kind) != 0)
-        t++;
-    const char *meant = *t ? NULL : handler_kind_meant(spec->kind);
-    if (!*t)
-        return kap_fail(err, KAP_EINVAL, "no handler is of kind \"%s\"%s%s%s", spec->kind,
-                        meant ? ", did you mean \"" : "", meant ? meant : "", meant ? "\"?" : "");
-    struct kap_arena *arena = kap_arena_new();
-    void *options = kap_arena_alloc(arena, (*t)->options_size ? (*t)->options_size : 1);
-    struct kap_match *match = NULL;
-    if ((*t)->init)
-        (*t)->init(options);
-    enum kap_status st = read_options(*t, spec->options, options, arena, err);
-    if (st == KAP_OK && *spec->match)
-        st = kap_match_new(kap_str(spec->match), &match, err);
-    kap_match_free(match);
-    kap_arena_free(arena);
-    return st;
-}
-
 static enum kap_status read_handler(const json_t *body, char **id, struct kap_error *err)
 {
     struct kap_handler_spec spec;
     KAP_TRY(kap_handler_spec_read(body, NULL, &spec, err));
-    const enum kap_status st = check_handler(&spec, err);
+    struct kap_handler *handler = NULL;
+    const enum kap_status st = kap_validate_handler(&spec, &handler, err);
+    kap_handler_unref(handler);
     kap_free(*id);
     *id = kap_asprintf("%s/%s", spec.topic, spec.id);
     kap_handler_spec_done(&spec);
-    return st;
-}
-
-enum kap_status definition_check(struct kap_str text, struct kap_error *err)
-{
-    json_t *list = NULL, *task = NULL;
-    KAP_TRY(kap_handler_file_read(text, &list, err));
-    const json_t *first = json_array_get(list, 0);
-    const bool is_task = !json_object_get(first, "topic") && !json_object_get(first, "kind");
-    enum kap_status st = is_task ? kap_task_file_read(text, &task, err) : KAP_OK;
-    if (is_task && st == KAP_OK && !json_object_get(task, "template-id") && !json_object_get(task, "script"))
-        st = kap_fail(err, KAP_EINVAL,
-                      "is neither a handler, with topic and kind, nor a task, with template-id or script");
-    for (size_t i = 0; !is_task && i < json_array_size(list) && st == KAP_OK; i++) {
-        char *id = NULL;
-        st = read_handler(json_array_get(list, i), &id, err);
-        kap_free(id);
-    }
-    json_decref(list);
-    json_decref(task);
     return st;
 }
 
@@ -208,6 +145,8 @@ static enum kap_status read_one(struct definition *d, struct kap_error *err)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     KAP_TRY(kap_program_read(d->path, &text, err));
     const struct kap_str s = kap_buf_str(&text);
+    if (d->kind > DEFINITION_HANDLER)
+        return kap_on_call_read_file(s, kap_str(d->id), &d->body, err);
     if (!kap_str_has_extension(kap_str(d->path), ".tick"))
         return read_task_file(s, d->id, &d->body, err);
     d->body = json_object();
@@ -221,30 +160,31 @@ static void is_broken(struct definition *d, const char *why)
     d->body = NULL;
 }
 
-static struct definition definition_of(enum definition_kind kind, const char *folder, const char *name)
+static struct definition definition_of(enum definition_kind kind, const char *path)
 {
     struct definition d = { .kind = kind };
-    d.path = kap_asprintf("%s/%s", folder, name);
-    d.id = kap_strndup(name, (size_t)(strrchr(name, '.') - name));
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path, *dot = strrchr(name, '.');
+    d.path = kap_strdup(path);
+    d.id = kap_strndup(name, dot ? (size_t)(dot - name) : strlen(name));
     return d;
 }
 
-static void take_file(struct definitions *all, enum definition_kind kind, const char *folder, const char *name)
+static void take_file(struct definitions *all, enum definition_kind kind, const char *path)
 {
     struct kap_error err;
-    struct definition d = definition_of(kind, folder, name);
-    if (kind <= DEFINITION_TASK && read_one(&d, &err) != KAP_OK)
+    struct definition d = definition_of(kind, path);
+    if (read_one(&d, &err) != KAP_OK)
         is_broken(&d, err.msg);
     add(all, d);
 }
 
 /* All that it holds. */
-static void take_handlers(struct definitions *all, const char *folder, const char *name)
+static void take_handlers(struct definitions *all, const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
     json_t *list = NULL;
-    struct definition d = definition_of(DEFINITION_HANDLER, folder, name);
+    struct definition d = definition_of(DEFINITION_HANDLER, path);
     if (kap_program_read(d.path, &text, &err) != KAP_OK ||
         kap_handler_file_read(kap_buf_str(&text), &list, &err) != KAP_OK) {
         is_broken(&d, err.msg);
@@ -253,13 +193,21 @@ static void take_handlers(struct definitions *all, const char *folder, const cha
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
         if (i)
-            d = definition_of(DEFINITION_HANDLER, folder, name);
+            d = definition_of(DEFINITION_HANDLER, path);
         d.body = json_incref(json_array_get(list, i));
         if (read_handler(d.body, &d.id, &err) != KAP_OK)
             is_broken(&d, err.msg);
         add(all, d);
     }
     json_decref(list);
+}
+
+void definitions_add_file(struct definitions *all, enum definition_kind kind, const char *path)
+{
+    if (kind == DEFINITION_HANDLER)
+        take_handlers(all, path);
+    else
+        take_file(all, kind, path);
 }
 
 /* The first file counts. */
@@ -272,13 +220,52 @@ static void refuse_doubles(struct definitions *d)
     }
 }
 
-static bool wanted_here(enum definition_kind kind, const char *name)
+static bool is_test(const char *path)
 {
-    const struct kap_str s = kap_strn(name, strlen(name));
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_error ignored; /* The reader of tasks reports it. */
+    return strcasestr(path, ".test.") && kap_program_read(path, &text, &ignored) == KAP_OK &&
+           kap_task_file_is_test(path, kap_buf_str(&text));
+}
+
+static bool wanted_here(enum definition_kind kind, const char *path)
+{
+    const struct kap_str s = kap_str(path);
     const bool script = kap_str_has_extension(s, ".tick");
     const bool tree = kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") ||
                       kap_str_has_extension(s, ".json");
-    return (script && kind <= DEFINITION_TASK) || (tree && kind != DEFINITION_TEMPLATE);
+    return (script && kind <= DEFINITION_TASK) || (tree && kind != DEFINITION_TEMPLATE && !is_test(path));
+}
+
+/* The path of a file below `folder` that may be a definition; the caller's. Hidden folders, such as those of Git and of
+ * Kubernetes, are skipped. */
+static char *find_nested(enum definition_kind kind, const char *folder, int depth)
+{
+    enum { DEPTH_MAX = 8 }; /* Links may form a loop. */
+    DIR *d = depth < DEPTH_MAX ? opendir(folder) : NULL;
+    char *found = NULL;
+    if (!d)
+        return NULL;
+    for (const struct dirent *e; !found && (e = readdir(d)) != NULL;) {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
+        if (e->d_name[0] != '.')
+            found = depth && wanted_here(kind, path) ? KAP_STEAL(path) : find_nested(kind, path, depth + 1);
+    }
+    closedir(d);
+    return found;
+}
+
+enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
+{
+    static const char *const others[] = { "users", "config" };
+    for (size_t i = 0; i < DEFINITION_KINDS + KAP_COUNT(others); i++) {
+        KAP_AUTO_FREE char *folder = kap_asprintf(
+            "%s/%s/", dir, i < DEFINITION_KINDS ? definition_names[i].folder : others[i - DEFINITION_KINDS]);
+        if (access(folder, F_OK) == 0)
+            return KAP_OK;
+    }
+    return kap_fail(err, KAP_EINVAL,
+                    "it has none of the folders tasks, templates, handlers, people, schedules, users and config");
 }
 
 static enum kap_status read_folder(const char *dir, enum definition_kind kind, struct definitions *all,
@@ -290,13 +277,11 @@ static enum kap_status read_folder(const char *dir, enum definition_kind kind, s
     if (n < 0 && errno != ENOENT && kind <= DEFINITION_HANDLER)
         return kap_fail(err, KAP_EIO, "cannot read %s: %s", folder, strerror(errno));
     all->has_folder[kind] = n >= 0;
+    all->ignored[kind] = find_nested(kind, folder, 0);
     for (int i = 0; i < n; i++) {
-        if (wanted_here(kind, entries[i]->d_name)) {
-            if (kind == DEFINITION_HANDLER)
-                take_handlers(all, folder, entries[i]->d_name);
-            else
-                take_file(all, kind, folder, entries[i]->d_name);
-        }
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, entries[i]->d_name);
+        if (wanted_here(kind, path))
+            definitions_add_file(all, kind, path);
         kap_free(entries[i]);
     }
     kap_free(entries);
@@ -317,7 +302,7 @@ enum kap_status definitions_read(const char *dir, struct definitions *ret, struc
         definitions_done(&all);
         return st;
     }
-    sort(&all);
+    definitions_sort(&all);
     refuse_doubles(&all);
     *ret = all;
     return KAP_OK;
@@ -355,9 +340,9 @@ static void take_list(struct definitions *all, enum definition_kind kind, const 
     }
 }
 
-static const char *const handler_members[] = { "topic",      "id",      "kind",  "match", "options", "concurrency",
-                                               "rate-limit", "deliver", "hours", "zone",  "repeat",  "ignore-silences",
-                                               "always-end", NULL };
+static const char *const handler_members[] = { "topic",      "id",       "kind",  "match", "options", "concurrency",
+                                               "rate-limit", "deliver",  "hours", "zone",  "repeat",  "ignore-silences",
+                                               "always-end", "fallback", NULL };
 
 static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
@@ -431,7 +416,7 @@ static enum kap_status fetch_sorted(struct kap_client *c, bool handlers, struct 
         definitions_done(&all);
         return st;
     }
-    sort(&all);
+    definitions_sort(&all);
     *ret = all;
     return KAP_OK;
 }
@@ -499,7 +484,7 @@ void definitions_from_json(const json_t *json, struct definitions *ret)
         json_object_foreach(json_object_get(json, definition_names[kind].folder), id, body)
             add(ret, (struct definition){ (enum definition_kind)kind, kap_strdup(id), .body = json_incref(body) });
     }
-    sort(ret);
+    definitions_sort(ret);
 }
 
 /* ---- comparing ---- */
@@ -646,6 +631,39 @@ static bool same_member(const char *member, const json_t *wanted, const json_t *
     return false;
 }
 
+/* A handler as the server returns it, in which "4h" and "240m" are equal. The caller's. */
+static json_t *normalise_handler(const json_t *body)
+{
+    struct kap_handler_spec spec;
+    struct kap_json_tree tree;
+    struct kap_json j;
+    if (kap_handler_spec_read(body, NULL, &spec, NULL) != KAP_OK)
+        return json_deep_copy(body);
+    kap_json_tree_init(&j, &tree);
+    kap_handler_spec_json(&spec, &j);
+    json_t *normal = kap_json_tree_done(&j);
+    KAP_AUTO_BUF struct kap_buf repeat = { 0 };
+    kap_duration_format_influx(&repeat, spec.rules.repeat_ns);
+    if (spec.rules.repeat_ns)
+        json_object_set_new(normal, "repeat", json_string(repeat.p));
+    kap_handler_spec_done(&spec);
+    return normal;
+}
+
+/* What the file leaves out is to go, except always-end, which the server may have added. */
+static bool same_handler(const json_t *wanted, const json_t *had, const char *margin, struct kap_buf *why)
+{
+    json_t *after = normalise_handler(wanted), *before = normalise_handler(had);
+    bool same = true;
+    for (const char *const *member = handler_members; *member; member++)
+        if (json_object_get(after, *member) || strcmp(*member, "always-end") != 0)
+            same &= same_member(*member, json_object_get(after, *member), json_object_get(before, *member), margin,
+                                why);
+    json_decref(after);
+    json_decref(before);
+    return same;
+}
+
 bool definition_is_same(const struct definition *wanted, const struct definition *had, const char *margin,
                         struct kap_buf *why)
 {
@@ -653,6 +671,8 @@ bool definition_is_same(const struct definition *wanted, const struct definition
     json_t *v;
     bool same = true;
     const bool is_task = wanted->kind == DEFINITION_TASK;
+    if (wanted->kind == DEFINITION_HANDLER)
+        return same_handler(wanted->body, had->body, margin, why);
     json_object_foreach(wanted->body, member, v)
     {
         if (!is_task || strcmp(member, "dbrps") != 0)
@@ -669,11 +689,6 @@ bool definition_is_same(const struct definition *wanted, const struct definition
         json_t *enabled = json_string("enabled");
         same &= same_member("status", enabled, json_object_get(had->body, "status"), margin, why);
         json_decref(enabled);
-    }
-    for (int i = 0; wanted->kind == DEFINITION_HANDLER && i < 2; i++) { /* what the file left out is to go */
-        static const char *const optional[] = { "match", "options" };
-        if (!json_object_get(wanted->body, optional[i]))
-            same &= same_member(optional[i], NULL, json_object_get(had->body, optional[i]), margin, why);
     }
     return same;
 }

@@ -39,12 +39,17 @@ struct definitions { /* by kind, then ID */
     struct definition *v;
     size_t n, cap;
     bool has_folder[DEFINITION_KINDS];
+    char *ignored[DEFINITION_KINDS]; /* the path of a file in a subfolder, which is not read; NULL: there is none */
 };
 
-/* What is wrong with a file of handlers, or with a task file, whose script is not looked at. */
-enum kap_status definition_check(struct kap_str text, struct kap_error *err);
-/* Broken files are entries with an error. People and schedules get no body, because apply_access() reads their files.
- * KAP_EIO: there is no such directory. */
+#define DEFINITIONS_IN_SUBFOLDER "subfolders are not read, so nothing of this kind is pruned: move the file up, or out"
+
+/* Adds what one file defines. definitions_sort() must follow the last one. */
+void definitions_add_file(struct definitions *all, enum definition_kind kind, const char *path);
+void definitions_sort(struct definitions *d);
+/* Fails if the directory has none of the folders that `apply` reads. */
+enum kap_status definitions_check_layout(const char *dir, struct kap_error *err);
+/* Broken files are entries with an error. KAP_EIO: there is no such directory. */
 enum kap_status definitions_read(const char *dir, struct definitions *ret, struct kap_error *err);
 /* Templates, tasks and handlers. */
 enum kap_status definitions_fetch(struct kap_client *c, struct definitions *ret, struct kap_error *err);
@@ -64,9 +69,5 @@ bool definition_is_same(const struct definition *wanted, const struct definition
 /* The file for a definition: its name below the directory, and its text. */
 enum kap_status definition_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
                                 struct kap_error *err);
-
-/* The kind that an unknown kind of handler probably stands for: the name in scripts ("email"), or a similar one.
- * NULL: none. */
-const char *handler_kind_meant(const char *kind);
 
 #endif

@@ -1,5 +1,6 @@
 /* kapacitor: the client of a Kapacitor server. */
 #include "base/files.h"
+#include "base/gotime.h"
 #include "base/mem.h"
 #include "commands.h"
 
@@ -25,13 +26,29 @@ static const char exit_codes[] =
     "  6  The server cannot be reached, or does not respond in time.\n";
 
 const struct kap_command *const kap_command_groups[] = {
-    kap_define_commands,     kap_change_commands,     kap_check_commands,
-    kap_test_commands,       kap_backtest_commands,   kap_apply_commands,
-    kap_show_commands,       kap_version_commands,    kap_top_commands,
-    kap_insight_commands,    kap_server_commands,     kap_alert_commands,
-    kap_open_alert_commands, kap_replay_commands,     kap_service_commands,
-    kap_user_commands,       kap_completion_commands, kap_compare_commands,
-    kap_audit_commands,      kap_oncall_commands,     NULL,
+    kap_define_commands,
+    kap_change_commands,
+    kap_check_commands,
+    kap_test_commands,
+    kap_backtest_commands,
+    kap_apply_commands,
+    kap_export_commands,
+    kap_show_commands,
+    kap_version_commands,
+    kap_top_commands,
+    kap_insight_commands,
+    kap_server_commands,
+    kap_silence_commands,
+    kap_alert_commands,
+    kap_open_alert_commands,
+    kap_replay_commands,
+    kap_service_commands,
+    kap_user_commands,
+    kap_completion_commands,
+    kap_compare_commands,
+    kap_audit_commands,
+    kap_oncall_commands,
+    NULL,
 };
 bool kap_command_json;
 
@@ -134,6 +151,16 @@ int kap_command_print(const struct kap_buf *out)
     return KAP_EXIT_FAILED;
 }
 
+const char *kap_command_shorten_time(const char *text, struct kap_buf *out)
+{
+    int64_t time_ns;
+    if (kap_time_parse_rfc3339(kap_str(text), &time_ns, NULL) != KAP_OK)
+        return text;
+    kap_buf_reset(out);
+    kap_time_format(out, time_ns, KAP_STR("2006-01-02T15:04:05Z07:00"));
+    return out->p;
+}
+
 int main(int argc, char **argv)
 {
     size_t used;
@@ -141,6 +168,8 @@ int main(int argc, char **argv)
     kap_open_standard_streams();
     if (argc == 2 && kap_flags_is_help(argv[1]))
         return help(NULL, 0);
+    if (argc == 2 && (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "-version") == 0))
+        argv[1] += strspn(argv[1], "-");
     if (kap_flags_parse(flags, argv + 1, (size_t)argc - 1, &used, &err) != KAP_OK) {
         fprintf(stderr, "%s\n\n", err.msg);
         print_usage(stderr);
@@ -160,12 +189,15 @@ int main(int argc, char **argv)
         return unknown(args[0]);
     if (n > 1 && kap_flags_is_help(args[n - 1]))
         return help(args, 1);
+    size_t rest = n - 1;
+    if (kap_flags_take_shared(flags, command->flags, args + 1, &rest, &err) != KAP_OK)
+        return kap_command_misused(command, err.msg);
     struct kap_client *c;
     if (kap_program_connect(url, skip_verify, &c, &err) != KAP_OK) {
         kap_program_failed(&err);
         return KAP_EXIT_CLIENT;
     }
-    const int code = command->run(c, command, args + 1, n - 1);
+    const int code = command->run(c, command, args + 1, rest);
     kap_client_free(c);
     return code;
 }

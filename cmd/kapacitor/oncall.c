@@ -30,6 +30,32 @@ static void add_time(const char *text, struct kap_buf *out)
         kap_local_format(out, time_ns, KAP_STR("Mon 2 Jan 15:04 MST"));
 }
 
+/* With the years, as a wrong one is easily overlooked. */
+static void add_range(const json_t *override, struct kap_buf *out)
+{
+    static const char *const ends[] = { "from", "to" };
+    for (size_t i = 0; i < KAP_COUNT(ends); i++) {
+        int64_t time_ns;
+        if (kap_time_parse_rfc3339(kap_json_get_str(override, ends[i]), &time_ns, NULL) != KAP_OK)
+            continue;
+        kap_buf_addf(out, " %s ", ends[i]);
+        kap_local_format(out, time_ns, KAP_STR("Mon 2 Jan 2006 15:04 MST"));
+    }
+}
+
+static void add_overrides(const json_t *schedule, struct kap_buf *out)
+{
+    const json_t *v;
+    size_t i;
+    json_array_foreach(json_object_get(schedule, "overrides"), i, v)
+    {
+        kap_buf_addf(out, "Override %s: %s for %s", kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "person"),
+                     kap_json_get_cstr(schedule, "id"));
+        add_range(v, out);
+        kap_buf_addc(out, '\n');
+    }
+}
+
 static int list(struct kap_client *c)
 {
     static const struct kap_column columns[] = {
@@ -58,22 +84,23 @@ static int list(struct kap_client *c)
     }
     kap_table_print(t, &out);
     kap_table_free(t);
+    json_array_foreach(json_object_get(answer, "schedules"), i, s) add_overrides(s, &out);
     json_decref(answer);
     return kap_command_print(&out);
 }
 
-/* Appends a line for each problem of these people or schedules. */
-static void add_problems(const json_t *list, const char *prefix, struct kap_buf *out)
+/* Appends a text for each problem of these people or schedules. */
+static void add_problems(const json_t *list, const char *prefix, json_t *out)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i), *problems = json_object_get(one, "problems");
         for (size_t k = 0; k < json_array_size(problems); k++)
-            kap_buf_addf(out, "%s%s: %s\n", prefix, kap_json_get_cstr(one, "id"),
-                         json_string_value(json_array_get(problems, k)));
+            json_array_append_new(out, json_sprintf("%s%s: %s", prefix, kap_json_get_cstr(one, "id"),
+                                                    json_string_value(json_array_get(problems, k))));
     }
 }
 
-/* Exit code 1 if there is a problem, for CI. */
+/* It fails if there is a problem, for CI. */
 static int check(struct kap_client *c)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -82,17 +109,20 @@ static int check(struct kap_client *c)
     if (kap_client_json(c, "GET", "/oncall", NULL, &answer, &err) != KAP_OK)
         return kap_program_failed(&err);
     const json_t *schedules = json_object_get(answer, "schedules");
-    add_problems(schedules, "", &out);
-    add_problems(json_object_get(answer, "people"), "person ", &out);
-    const json_t *others = json_object_get(answer, "problems");
-    for (size_t i = 0; i < json_array_size(others); i++)
-        kap_buf_addf(&out, "%s\n", json_string_value(json_array_get(others, i)));
+    json_t *problems = json_array();
+    add_problems(schedules, "", problems);
+    add_problems(json_object_get(answer, "people"), "person ", problems);
+    json_array_extend(problems, json_object_get(answer, "problems"));
+    for (size_t i = 0; i < json_array_size(problems); i++)
+        kap_buf_addf(&out, "%s\n", json_string_value(json_array_get(problems, i)));
     const bool has_problems = out.n > 0;
     if (!has_problems)
         kap_buf_addf(&out, "%zu schedules: somebody is on call at any time of the next 30 days\n",
                      json_array_size(schedules));
     json_decref(answer);
-    (void)kap_command_print(&out);
+    (void)(kap_command_json ? kap_command_print_json(json_pack("{s:O}", "problems", problems))
+                            : kap_command_print(&out));
+    json_decref(problems);
     return has_problems ? KAP_EXIT_FAILED : 0;
 }
 
@@ -112,8 +142,13 @@ static int put_override(struct kap_client *c, const struct kap_command *self, co
         return kap_program_failed(&err);
     if (kap_command_json)
         return kap_command_print_json(answer);
-    kap_buf_addf(&out, "%s is on call for %s; to end this early: kapacitor oncall remove override %s\n", person,
-                 schedule, kap_json_get_cstr(answer, "id"));
+    KAP_AUTO_FREE char *path = kap_asprintf("/oncall/overrides/%s", kap_json_get_cstr(answer, "id"));
+    json_t *stored = NULL;
+    kap_buf_addf(&out, "%s is on call for %s", person, schedule);
+    if (kap_client_json(c, "GET", path, NULL, &stored, &err) == KAP_OK)
+        add_range(stored, &out);
+    kap_buf_addf(&out, "; to end this early: kapacitor oncall remove override %s\n", kap_json_get_cstr(answer, "id"));
+    json_decref(stored);
     json_decref(answer);
     return kap_command_print(&out);
 }
@@ -153,8 +188,8 @@ static int test(struct kap_client *c, const char *person)
         kap_buf_addf(&out, "%s: %s\n", kap_json_get_cstr(contact, "contact"),
                      sent ? "sent" : kap_json_get_cstr(contact, "message"));
     }
+    (void)(kap_command_json ? kap_command_print_json(json_incref(answer)) : kap_command_print(&out));
     json_decref(answer);
-    (void)kap_command_print(&out);
     return failed ? KAP_EXIT_FAILED : 0;
 }
 

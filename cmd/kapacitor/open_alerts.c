@@ -13,7 +13,7 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "for", &lasts, "With ack: the escalation begins again after this time. Default: never." },
     { KAP_FLAG_STRING, "note", &note, "With ack: a note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
-      "With list: free (not acknowledged), taken (acknowledged), silenced or ended, separated by commas. Default: "
+      "With list: unacknowledged (or free), acknowledged (or taken), silenced or ended, separated by commas. Default: "
       "free,taken." },
     { KAP_FLAG_STRING, "at", &at, "With why: the state at this time (UTC), such as 03:05. Default: now." },
     { KAP_FLAG_STRING, "last", &last,
@@ -58,7 +58,7 @@ static int list(struct kap_client *c, char **words, size_t n)
         { "Topic", 0, false, false }, { "ID", 0, false, false }, { "Level", 0, false, false },
         { "Since", 0, false, false }, { "By", 0, false, false }, { "Message", 0, false, false },
     };
-    KAP_AUTO_BUF struct kap_buf filter = { 0 }, out = { 0 };
+    KAP_AUTO_BUF struct kap_buf filter = { 0 }, since = { 0 }, out = { 0 };
     struct kap_error err;
     json_t *all = NULL, *alert;
     size_t i, total;
@@ -72,9 +72,12 @@ static int list(struct kap_client *c, char **words, size_t n)
     json_array_foreach(all, i, alert)
     {
         const json_t *who = json_object_get(alert, "by");
-        const char *const cells[] = { kap_json_get_cstr(alert, "topic"), kap_json_get_cstr(alert, "id"),
-                                      kap_json_get_cstr(alert, "level"), kap_json_get_cstr(alert, "level-since"),
-                                      kap_json_get_cstr(who, "name"),    kap_json_get_cstr(alert, "message") };
+        const char *const cells[] = { kap_json_get_cstr(alert, "topic"),
+                                      kap_json_get_cstr(alert, "id"),
+                                      kap_json_get_cstr(alert, "level"),
+                                      kap_command_shorten_time(kap_json_get_cstr(alert, "level-since"), &since),
+                                      kap_json_get_cstr(who, "name"),
+                                      kap_json_get_cstr(alert, "message") };
         kap_table_row(t, cells);
     }
     kap_table_print(t, &out);
@@ -117,6 +120,29 @@ static int change(struct kap_client *c, const struct kap_command *self, const ch
     return st == KAP_OK ? 0 : kap_program_failed(&err);
 }
 
+/* Appends the endpoint's last response, which the dead letter or the pending delivery has. */
+static void add_response(struct kap_client *c, const json_t *receiver, const json_t *event, struct kap_buf *out)
+{
+    const struct kap_str result = kap_json_get_str(receiver, "result");
+    const char *name = kap_str_is(result, "refused") ? "dead-letters" : "deliveries", *response = "";
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    json_t *answer = NULL, *one;
+    size_t i;
+    kap_buf_addf(&path, "/alerts/%s", name);
+    if ((!kap_str_is(result, "refused") && !kap_str_is(result, "retrying")) ||
+        kap_client_json(c, "GET", path.p, NULL, &answer, NULL) != KAP_OK)
+        return;
+    json_array_foreach(json_object_get(answer, name), i, one)
+    {
+        if (json_equal(json_object_get(one, "event"), event) && kap_json_get_str(one, "error").n &&
+            json_equal(json_object_get(one, "topic"), json_object_get(receiver, "topic")) &&
+            json_equal(json_object_get(one, "handler"), json_object_get(receiver, "handler")))
+            response = kap_json_get_cstr(one, "error");
+    }
+    kap_buf_addf(out, "%s%s", *response ? ": " : "", response);
+    json_decref(answer);
+}
+
 /* For each handler when it was sent the present state, or the one at a time of the past, or why not. */
 static int why(struct kap_client *c, const struct kap_command *self, const char *name)
 {
@@ -147,20 +173,73 @@ static int why(struct kap_client *c, const struct kap_command *self, const char 
         return kap_program_failed(&err);
     if (kap_command_json)
         return kap_command_print_json(answer);
-    kap_buf_addf(&out, "%s since %s\n", kap_json_get_cstr(answer, "level"), kap_json_get_cstr(answer, "level-since"));
+    KAP_AUTO_BUF struct kap_buf when = { 0 };
+    const char *held_by = kap_json_get_cstr(answer, "held-by");
+    kap_buf_addf(&out, "%s since %s%s%s\n", kap_json_get_cstr(answer, "level"),
+                 kap_command_shorten_time(kap_json_get_cstr(answer, "level-since"), &when),
+                 *held_by ? ", held back by " : "", held_by);
     struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "receivers"), i, receiver)
     {
-        const char *time = kap_json_get_cstr(receiver, "time");
+        const bool has_time = *kap_command_shorten_time(kap_json_get_cstr(receiver, "time"), &when);
+        add_response(c, receiver, json_object_get(answer, "id"), &when);
         const char *const cells[] = { kap_json_get_cstr(receiver, "topic"), kap_json_get_cstr(receiver, "handler"),
                                       kap_json_get_cstr(receiver, "kind"), kap_json_get_cstr(receiver, "result"),
-                                      *time ? time : kap_json_get_cstr(receiver, "reason") };
+                                      has_time ? kap_buf_str(&when).p : kap_json_get_cstr(receiver, "reason") };
         kap_table_row(t, cells);
     }
     kap_table_print(t, &out);
     kap_table_free(t);
     json_decref(answer);
     return kap_command_print(&out);
+}
+
+static void print_route(const json_t *answer, const char *topic, struct kap_buf *out)
+{
+    static const struct kap_column columns[] = { { .title = "Topic" },
+                                                 { .title = "Handler" },
+                                                 { .title = "Kind" },
+                                                 { .title = "Notified" },
+                                                 { .title = "Detail" } };
+    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    const json_t *receivers = json_object_get(answer, "receivers"), *r;
+    size_t i;
+    json_array_foreach(receivers, i, r)
+    {
+        const char *const cells[] = { kap_json_get_cstr(r, "topic"), kap_json_get_cstr(r, "handler"),
+                                      kap_json_get_cstr(r, "kind"),
+                                      json_is_true(json_object_get(r, "notified")) ? "yes" : "no",
+                                      kap_json_get_cstr(r, "detail") };
+        kap_table_row(t, cells);
+    }
+    if (json_array_size(receivers))
+        kap_table_print(t, out);
+    else
+        kap_buf_addf(out, "The topic %s has no handler.\n", topic);
+    kap_table_free(t);
+    if (!json_is_true(json_object_get(answer, "reaches-somebody")))
+        kap_buf_addf(out, "Nobody would be notified of this %s alert.\n", kap_json_get_cstr(answer, "level"));
+}
+
+/* It fails if nobody would be notified, for CI. */
+static int show_route(struct kap_client *c, const char *topic, char **labels, size_t n)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
+    struct kap_error err;
+    json_t *answer;
+    kap_buf_adds(&path, "/alerts/route/");
+    kap_client_escape(&path, topic);
+    for (size_t i = 0; i < n; i++) {
+        kap_buf_adds(&path, i ? "&label=" : "?label=");
+        kap_client_escape(&path, labels[i]);
+    }
+    if (kap_client_json(c, "GET", path.p, NULL, &answer, &err) != KAP_OK)
+        return kap_program_failed(&err);
+    const bool reaches_somebody = json_is_true(json_object_get(answer, "reaches-somebody"));
+    print_route(answer, topic, &out);
+    const int code = kap_command_json ? kap_command_print_json(json_incref(answer)) : kap_command_print(&out);
+    json_decref(answer);
+    return reaches_somebody ? code : KAP_EXIT_FAILED;
 }
 
 static int end_links(struct kap_client *c)
@@ -186,6 +265,8 @@ static int alerts(struct kap_client *c, const struct kap_command *self, char **a
         return change(c, self, "/alerts/end", args + 1, n - 1);
     if (n == 2 && strcmp(args[0], "why") == 0)
         return why(c, self, args[1]);
+    if (n > 1 && strcmp(args[0], "route") == 0)
+        return show_route(c, args[1], args + 2, n - 2);
     if (n == 1 && strcmp(args[0], "end-links") == 0)
         return end_links(c);
     if (n == 1 && strcmp(args[0], "report") == 0)
@@ -193,7 +274,7 @@ static int alerts(struct kap_client *c, const struct kap_command *self, char **a
     if (n == 1 && strcmp(args[0], "incidents") == 0)
         return kap_alerts_incidents(c, last);
     return kap_command_misused(self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'release', "
-                                     "'escalate', 'end' or 'why' with alerts");
+                                     "'escalate', 'end' or 'why' with alerts, or 'route' with a topic");
 }
 
 const struct kap_command kap_open_alert_commands[] = {
@@ -202,9 +283,10 @@ const struct kap_command kap_open_alert_commands[] = {
       "TEXT] TOPIC/ID...\n       "
       "kapacitor "
       "alerts release|escalate|end "
-      "TOPIC/ID...\n       kapacitor alerts why [-at TIME] TOPIC/ID\n       kapacitor alerts incidents [-last "
+      "TOPIC/ID...\n       kapacitor alerts why [-at TIME] TOPIC/ID\n       kapacitor alerts route TOPIC "
+      "[TAG=VALUE...] [level=LEVEL] [task=ID]\n       kapacitor alerts incidents [-last "
       "DURATION]\n       kapacitor alerts report [-last DURATION]\n       kapacitor alerts end-links\n\n       "
       "kapacitor alerts list host=db-* level=critical",
-      flags, alerts, "list ack take release escalate end why incidents report end-links" },
+      flags, alerts, "list ack take release escalate end why route incidents report end-links" },
     { 0 },
 };

@@ -4,6 +4,7 @@
 #include "client/table.h"
 #include "commands.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define MAX_PASSWORD_BYTES 512
@@ -109,6 +110,8 @@ static int drop(struct kap_client *c, char **names, size_t n)
         KAP_AUTO_BUF struct kap_buf path = { 0 };
         kap_buf_adds(&path, "/users/");
         kap_client_escape(&path, names[i]);
+        if (kap_client_json(c, "GET", path.p, NULL, NULL, &err) == KAP_ENOTFOUND)
+            fprintf(stderr, "warning: there is no user \"%s\"\n", names[i]);
         if (kap_client_json(c, "DELETE", path.p, NULL, NULL, &err) != KAP_OK)
             return kap_program_failed(&err);
     }

@@ -74,7 +74,7 @@ class Silences(Alerts):
         code, name = self.member.client('kapacitor', 'silence', 'add', '-topic', 'c*', '-tag', 'host=web*',
                                         '-comment', 'deploy', '1h')
         self.assertEqual(code, 0)
-        name = name.strip()
+        name = name.splitlines()[0]
         wait_for('the other member has it', lambda: self.cluster.members[1].get('/alerts/silences')['silences'], 1)
         for member in self.cluster.members:
             self.write('cpu', 'web1', 20, member=member)

@@ -6,7 +6,6 @@ usage: test_calendars.py DEBUG_BUILD [RELEASE_BUILD]
 import concurrent.futures
 import datetime
 import http.server
-import json
 import pathlib
 import signal
 import sys
@@ -140,7 +139,7 @@ class Calendars(unittest.TestCase):
         left = self.a.get('/oncall')
         self.assertEqual([x['id'] for x in left['people'] + left['schedules']], ['ann', 'eva', '007'])
 
-    def test_pruning_a_person_warns_of_the_schedules_that_stay(self):
+    def test_a_person_whom_a_schedule_names_is_not_pruned(self):
         folder = self.cluster.folder / 'export'
         self.a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann', 'ben'], 'from': '2020-01-06', 'change': '09:00'}]})
         self.a.post('/oncall/schedules', {'id': 'old', 'rotations': [{'people': 'ben'}]})
@@ -149,9 +148,10 @@ class Calendars(unittest.TestCase):
         for name in 'people/ben.yaml', 'people/eva.yaml', 'schedules/old.yaml':
             (folder / name).unlink()
         for flags in ['-plan', '-prune'], ['-prune']:
-            changes = json.loads(self.a.client('kapacitor', 'apply', '-json', *flags, str(folder))[1])['changes']
-            self.assertEqual({c['id']: sorted(c['difference'].splitlines()) for c in changes if c['change'] == 'removed'},
-                             {'old': [], 'eva': [], 'ben': [f'      problem: schedule {s} still names this person' for s in ('db', 'web')]})
+            code, text = self.a.client('kapacitor', 'apply', *flags, str(folder), check=False)
+            self.assertEqual((code, '- person ben' in text), (3, False))
+            self.assertRegex(text, r'(?s)- schedule old.*- person eva.*ben cannot be removed while named by schedule db.*schedule web')
+        self.assertEqual([p['id'] for p in self.a.get('/oncall')['people']], ['ann', 'ben'])
 
     def test_people_and_schedules_follow_the_load_directory(self):
         folder = self.cluster.folder / 'load'

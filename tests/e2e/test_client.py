@@ -85,6 +85,13 @@ class WithServer(unittest.TestCase):
     def silent(self, *args):
         self.assertEqual(self.ok(*args), '', args)
 
+    def remarks(self, pattern, *args):
+        """Standard output of a command that succeeds, and has just this on standard error."""
+        got = self.run_client(*args)
+        self.assertEqual(got.returncode, 0, (args, got.stderr))
+        self.assertRegex(got.stderr, f'^{pattern}$')
+        return got.stdout
+
     def fails(self, code, pattern, *args):
         got = self.run_client(*args)
         self.assertEqual(got.returncode, code, (args, got.stderr))
@@ -98,7 +105,8 @@ class WithServer(unittest.TestCase):
 class Tasks(WithServer):
     def test_a_task_from_its_definition_to_its_end(self):
         tick = self.file('cpu.tick', CPU)
-        self.silent('define', 'cpu_alert', '-tick', tick)
+        unheard = 'warning: .* the topic cpu has no handler.*'
+        self.remarks(unheard, 'define', 'cpu_alert', '-tick', tick)
         self.assertEqual(self.ok('list', 'tasks', 'cpu_*'),
                          'ID        Type      Status    Executing Databases and Retention Policies\n'
                          'cpu_alert stream    disabled  false     ["telegraf"."autogen"]\n')
@@ -124,9 +132,9 @@ class Tasks(WithServer):
         self.assertRegex(self.ok('list', 'topics'), r'^ID +Level +Collected\n(.*\n)*cpu +CRITICAL +\d+\n')
         self.assertIn('cpu', [t['id'] for t in self.parsed('list', 'topics', '-json')])
 
-        self.silent('define', 'cpu_alert', '-tick', self.file('cpu.tick', CPU.replace('90.0', '91.0')))
+        self.remarks(unheard, 'define', 'cpu_alert', '-tick', self.file('cpu.tick', CPU.replace('90.0', '91.0')))
         self.assertIn('91', self.ok('show', 'cpu_alert'))
-        self.silent('define', 'cpu_alert', '-tick', self.file('cpu.tick', CPU.replace('90.0', '92.0')), '-no-reload')
+        self.remarks(unheard, 'define', 'cpu_alert', '-tick', self.file('cpu.tick', CPU.replace('90.0', '92.0')), '-no-reload')
         self.silent('reload', 'cpu_alert')
         self.silent('disable', 'cpu_alert', 'no_such*')
         self.assertRegex(self.ok('list', 'tasks', 'cpu_alert'), '(?m)^cpu_alert stream +disabled +false')
@@ -210,7 +218,8 @@ class Alerts(WithServer):
         self.silent('delete', 'topic-handlers', 'disk', 'file')
 
     def test_silences_and_dead_letters(self):
-        name = self.ok('silence', 'add', '-topic', 'cpu', '-tag', 'host=web*', '-comment', 'deploy', '2h').strip()
+        name = self.remarks(r'From \S+ until \S+\nIt matches 0 of .*',
+                            'silence', 'add', '-topic', 'cpu', '-tag', 'host=web*', '-comment', 'deploy', '2h').strip()
         self.assertRegex(self.ok('silence', 'list'), f'(?m)^{name} +.*topic=cpu tag=host=web\\* deploy')
         self.assertEqual(self.parsed('silence', 'list', '-json')[0]['tags'], {'host': 'web*'})
         self.silent('silence', 'remove', name)
@@ -523,6 +532,8 @@ class Description(WithServer):
                             ('schedules', {'id': 'db', 'rotations': [{'people': 'ann'}, {'people': 'ben', 'hours': '09:00-17:00'}]}),
                             ('overrides', {'schedule': 'db', 'person': 'ann', 'to': '2099-01-01'})):
             self.call('POST', f'{b}/oncall/{kind}', b + '/oncall/{kind}', value)
+        self.call('POST', b + '/definitions/check', b + '/definitions/check', {'tasks': {'copy': {'script': CPU}}})
+        self.call('GET', b + '/alerts/route/cpu?label=host%3Da', b + '/alerts/route/{topic}')
         self.call('POST', b + '/oncall/test/ann', b + '/oncall/test/{person}')
         self.call('POST', b + '/oncall/people', b + '/oncall/{kind}', {'id': 'ann'}, 400)
         for path, described in (('/oncall', '/oncall'), ('/oncall/people/ann', '/oncall/{kind}/{id}'),

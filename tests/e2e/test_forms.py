@@ -62,6 +62,11 @@ class Forms(unittest.TestCase):
     def test_each_form_has_a_test(self):
         self.assertEqual([form for form in self.scripts if not hasattr(self, f'test_{form}')], [])
 
+    def test_all_forms_together_pass_the_validation(self):
+        handler = {'topic': 'ops', 'id': 'file', 'kind': 'log', 'options': {'path': '/dev/null'}}
+        tasks = {form + copy: {'script': script} for form, script in self.scripts.items() for copy in ('', '_copy')}
+        self.assertEqual(self.member.post('/definitions/check', {'tasks': tasks, 'handlers': {'ops/file': handler}}), {'findings': []})
+
     def test_limit(self):
         self.assertEqual(self.during('limit', 10, 40, cores=[99.0, 97.0]), [('CRITICAL', 10, 40)])
         self.assertEqual(self.during('limit', 10, 40, cores=[99.0, 10.0]), [], 'one busy core')

@@ -12,8 +12,8 @@ cases:
     cpu,host=web1 usage_idle=90 +170s
   expect:
     alerts: |
-      2020-01-01T00:01:30Z CRITICAL web1: web1 is CRITICAL: 2.0 % idle
-      2020-01-01T00:02:40Z OK web1: web1 is OK: 46.0 % idle
+      2020-01-01T00:01:30Z CRITICAL test:web1: test:web1 is CRITICAL: 2.0 % idle
+      2020-01-01T00:02:40Z OK test:web1: test:web1 is OK: 46.0 % idle
     points:
       mean3: |
         cpu,host=web1 idle=80 2020-01-01T00:00:10Z

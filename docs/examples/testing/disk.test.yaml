@@ -15,13 +15,13 @@ cases:
   alerts-with: [previous, topic]
   expect:
     alerts: |
-      2020-01-01T00:00:00Z WARNING db1: 85 % used
+      2020-01-01T00:00:00Z WARNING test:db1: 85 % used
         previous: OK
         topic: disks
-      2020-01-01T00:00:00Z CRITICAL db2: 95 % used
+      2020-01-01T00:00:00Z CRITICAL test:db2: 95 % used
         previous: OK
         topic: disks
-      2020-01-01T00:02:00Z OK db2: 20 % used
+      2020-01-01T00:02:00Z OK test:db2: 20 % used
         previous: CRITICAL
         topic: disks
     writes: |

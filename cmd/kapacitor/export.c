@@ -1,0 +1,218 @@
+/* export: writes the definitions of a server to a directory. A definition that has a file there stays in it. */
+#include "apply.h"
+#include "base/files.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "base/yaml.h"
+#include "commands.h"
+#include "definitions.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+static struct {
+    bool force;
+} given;
+
+static enum kap_status make_dir(const char *path, struct kap_error *err)
+{
+    if (mkdir(path, 0777) != 0 && errno != EEXIST)
+        return kap_fail(err, KAP_EIO, "cannot make %s: %s", path, strerror(errno));
+    return KAP_OK;
+}
+
+/* Handlers, contacts and scripts contain the keys of services. */
+static enum kap_status write_file(const char *path, struct kap_str text, struct kap_error *err)
+{
+    FILE *f = kap_create_private(path);
+    bool ok = f != NULL && fwrite(text.p, 1, text.n, f) == text.n;
+    if (f && fclose(f) != 0)
+        ok = false;
+    return ok ? KAP_OK : kap_fail(err, KAP_EIO, "cannot write %s: %s", path, strerror(errno));
+}
+
+/* A file of another definition would come back with the next apply. */
+static enum kap_status must_be_empty(const char *path, struct kap_error *err)
+{
+    DIR *d = opendir(path);
+    bool empty = true;
+    for (const struct dirent *e; d && (e = readdir(d)) != NULL;)
+        empty &= e->d_name[0] == '.';
+    if (d)
+        closedir(d);
+    return empty || given.force ? KAP_OK : kap_fail(err, KAP_ESTATE, "%s is not empty: -force writes into it", path);
+}
+
+/* The folders of people and schedules are made only if there are any. */
+static enum kap_status make_folders(const char *dir, const struct definitions *all, struct kap_error *err)
+{
+    KAP_TRY(make_dir(dir, err));
+    for (enum definition_kind kind = 0; kind < DEFINITION_KINDS; kind++) {
+        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, definition_names[kind].folder);
+        bool is_needed = kind <= DEFINITION_HANDLER;
+        for (size_t i = 0; i < all->n; i++)
+            is_needed |= all->v[i].kind == kind;
+        if (is_needed)
+            KAP_TRY(make_dir(folder, err));
+        KAP_TRY(must_be_empty(folder, err));
+    }
+    return KAP_OK;
+}
+
+/* The server hides options and the addresses of calendars from a reader, and applying such files would delete them.
+ * Kapacitor 1.x has no /me and no readers. */
+static enum kap_status must_be_complete(struct kap_client *c, struct kap_error *err)
+{
+    json_t *me = NULL;
+    const enum kap_status st = kap_client_json(c, "GET", "/me", NULL, &me, err);
+    const bool is_reader = json_is_false(json_object_get(me, "may-change"));
+    json_decref(me);
+    if (is_reader)
+        return kap_fail(err, KAP_EDENIED,
+                        "the export would lack the options of handlers and contacts: it needs the permission api");
+    return st == KAP_ENOTFOUND ? KAP_OK : st;
+}
+
+struct export_run {
+    const char *dir;
+    struct definitions all, present; /* of the server, and of the directory */
+    json_t *files;                   /* the new text of each file by its path; null: the file is removed */
+};
+
+static enum kap_status fetch_rest(struct kap_client *c, struct definitions *all, struct kap_error *err)
+{
+    KAP_TRY(definitions_add_on_call(c, DEFINITION_SCHEDULE, true, all, err));
+    KAP_TRY(definitions_add_on_call(c, DEFINITION_PERSON, true, all, err));
+    definitions_sort(all);
+    const bool has_secrets = all->n && all->v[all->n - 1].kind >= DEFINITION_HANDLER;
+    return has_secrets ? must_be_complete(c, err) : KAP_OK;
+}
+
+/* An unchanged file keeps its comments and its layout. */
+static bool is_unchanged(const struct definition *file, const struct definition *d)
+{
+    KAP_AUTO_BUF struct kap_buf difference = { 0 };
+    if (file->error)
+        return false;
+    if (d->kind <= DEFINITION_HANDLER)
+        return definition_is_same(file, d, "", &difference) &&
+               (json_object_get(file->body, "vars") || !json_object_size(json_object_get(d->body, "vars")));
+    json_object_del(file->body, "id");
+    return json_equal(file->body, d->body);
+}
+
+static enum kap_status append_document(const char *path, struct kap_str text, struct kap_buf *out,
+                                       struct kap_error *err)
+{
+    json_t *tree;
+    kap_buf_adds(out, out->n ? "---\n" : "");
+    if (!kap_str_has_extension(kap_str(path), ".json")) {
+        kap_buf_add(out, text);
+        return KAP_OK;
+    }
+    KAP_TRY(kap_yaml_read(text, NULL, &tree, err));
+    KAP_AUTO_FREE char *json = json_dumps(tree, JSON_INDENT(4));
+    kap_buf_addf(out, "%s\n", json);
+    json_decref(tree);
+    return KAP_OK;
+}
+
+/* A handler that only the file has stays in it. */
+static enum kap_status rewrite_file(const struct export_run *r, const char *path, struct kap_buf *out,
+                                    struct kap_error *err)
+{
+    for (size_t i = 0; i < r->present.n; i++) {
+        const struct definition *file = &r->present.v[i];
+        if (strcmp(file->path, path) != 0)
+            continue;
+        KAP_AUTO_BUF struct kap_buf name = { 0 }, text = { 0 };
+        const struct definition *d = definitions_find(&r->all, file->kind, file->id);
+        if (!d && file->error)
+            return kap_fail(err, KAP_EINVAL, "%s: %s", path, file->error);
+        KAP_TRY(definition_file(d ? d : file, &name, &text, err));
+        KAP_TRY(append_document(path, kap_buf_str(&text), out, err));
+    }
+    return KAP_OK;
+}
+
+static bool is_script(const char *path)
+{
+    return kap_str_has_extension(kap_str(path), ".tick");
+}
+
+static enum kap_status collect_file(struct export_run *r, const struct definition *d, struct kap_error *err)
+{
+    const struct definition *file = definitions_find(&r->present, d->kind, d->id);
+    KAP_AUTO_BUF struct kap_buf path = { 0 }, text = { 0 };
+    if (file && is_unchanged(file, d))
+        return KAP_OK;
+    kap_buf_addf(&path, "%s/", r->dir);
+    KAP_TRY(definition_file(d, &path, &text, err));
+    const bool stays = file && is_script(file->path) == is_script(path.p); /* A script cannot say "disabled". */
+    if (stays) {
+        kap_buf_reset(&text);
+        KAP_TRY(rewrite_file(r, file->path, &text, err));
+    } else if (file) {
+        json_object_set_new_nocheck(r->files, file->path, json_null());
+    }
+    json_object_set_new_nocheck(r->files, stays ? file->path : path.p,
+                                json_stringn_nocheck(kap_buf_str(&text).p, text.n));
+    return KAP_OK;
+}
+
+static enum kap_status write_files(struct export_run *r, struct kap_error *err)
+{
+    const char *path;
+    const json_t *text;
+    KAP_TRY(make_folders(r->dir, &r->all, err));
+    KAP_TRY(definitions_read(r->dir, &r->present, err));
+    for (size_t i = 0; i < r->all.n; i++)
+        if (collect_file(r, &r->all.v[i], err) != KAP_OK)
+            return kap_wrap(err, "%s %s", definition_names[r->all.v[i].kind].one, r->all.v[i].id);
+    json_object_foreach(r->files, path, text)
+    {
+        if (json_is_string(text))
+            KAP_TRY(write_file(path, kap_json_text(text), err));
+    }
+    json_object_foreach(r->files, path, text)
+    {
+        if (json_is_null(text) && remove(path) != 0)
+            return kap_fail(err, KAP_EIO, "cannot remove %s: %s", path, strerror(errno));
+    }
+    return KAP_OK;
+}
+
+static int export_definitions(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+{
+    int code = 0;
+    const char *dir = apply_take_directory(self, args, n, &code);
+    if (!dir)
+        return code;
+    struct export_run r = { dir };
+    struct kap_error err;
+    if (definitions_fetch(c, &r.all, &err) != KAP_OK)
+        return kap_program_failed(&err);
+    r.files = json_object();
+    enum kap_status st = fetch_rest(c, &r.all, &err);
+    if (st == KAP_OK)
+        st = write_files(&r, &err);
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    kap_buf_addf(&out, "%zu definitions written to %s\n", r.all.n, dir);
+    json_decref(r.files);
+    definitions_done(&r.all);
+    definitions_done(&r.present);
+    return st == KAP_OK ? kap_command_print(&out) : kap_program_failed(&err);
+}
+
+static const struct kap_flag export_flags[] = {
+    { KAP_FLAG_BOOL, "force", &given.force, "Write into a directory that holds definitions already." },
+    { 0 },
+};
+
+const struct kap_command kap_export_commands[] = {
+    { "export", "Write all tasks, templates, handlers, people and schedules to a directory, as apply reads them.",
+      "[options] DIR", export_flags, export_definitions },
+    { 0 },
+};
