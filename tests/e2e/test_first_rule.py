@@ -264,6 +264,27 @@ class FirstRule(Page):
 
 
 class Receivers(Page):
+    def test_forms_know_what_the_handlers_match(self):
+        self.collect()
+        self.open('/deliveries?new=ops', 'New handler')
+        self.fill('url', self.sink.url)
+        self.click('More options')
+        self.fill('match', '"team" == "db"')
+        self.b.sees('in double quotes is the name of a tag')
+        self.fill('match', '"team" == \'db\'')
+        self.click('Only save')
+        self.b.sees('webhook is saved')
+        self.assertTrue(self.member.get('/alerts/topics/ops/handlers/webhook')['always-end'])
+        self.click('Who would be notified')
+        self.b.sees('Nobody would be notified', 'the alert has no tag team')
+        self.shown('route')
+        self.fill('labels', 'team=db')
+        self.b.sees('webhook is notified')
+        self.open('/new', 'Mean over a time')
+        self.click('Mean over a time')
+        self.b.until('[...document.querySelectorAll("label:has(:checked)")].some((l) => l.innerText.includes("team"))', 10)
+        self.assertIn(".groupBy('host', 'team')", self.save('cpu_mean')['script'])
+
     def test_a_handler_is_made_changed_and_deleted(self):
         self.open('/deliveries', 'There are no handlers')
         self.shown('no-handlers')

@@ -129,7 +129,7 @@ export const addressOf = (e: AlertRow, search = ''): string =>
 export const taskOf = (e: AlertRow): string => (e.node === 'posted' ? '' : (e.task ?? ''))
 
 export function told(e: AlertRow): ComponentChildren {
-  if (!e.told?.length) return 'no handler'
+  if (!e.told?.length) return e.level === 'CRITICAL' && e.state === 'free' ? <b class="bad">no handler</b> : 'no handler'
   const sent = e.told.filter((t) => t.result === 'sent')
   const last = sent[sent.length - 1]
   if (last) return <span class="told">{`${last.handler} ${clock(last.time)}`}</span>

@@ -29,7 +29,7 @@ const exact = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$
 const asRegex = (glob: string): string =>
   glob.replace(/\\(.)|[.*+?^${}()|[\]\\]/g, (c, escaped) => (escaped ? exact(escaped) : c === '*' ? '.*' : c === '?' ? '.' : exact(c)))
 
-const LABELS: Record<string, string> = { event: 'id', task: 'alertname' }
+const LABELS: Record<string, string> = { event: 'kapacitor_id', topic: 'kapacitor_topic', task: 'alertname' }
 
 /* Topic, event and tags have patterns; all else are conditions on labels. */
 export function conditions(terms: Term[]): Pick<Silence, 'topic' | 'event' | 'tags' | 'matchers'> {

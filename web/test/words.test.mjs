@@ -54,8 +54,8 @@ test('patterns go where they are understood, all else becomes a condition on lab
   assert.deepEqual(silence('topic=disk', 'event=db-*', 'host=db-?'), { topic: 'disk', event: 'db-*', tags: { host: 'db-?' } })
   assert.deepEqual(silence('host!=db-1').matchers, [{ name: 'host', value: 'db-1', isRegex: false, isEqual: false }])
   assert.deepEqual(silence('task=disk*').matchers, [{ name: 'alertname', value: 'disk.*', isRegex: true, isEqual: true }])
-  assert.deepEqual(silence('event!~a|b').matchers, [{ name: 'id', value: 'a|b', isRegex: true, isEqual: false }])
-  assert.deepEqual(silence('event=').matchers, [{ name: 'id', value: '', isRegex: false, isEqual: true }])
+  assert.deepEqual(silence('event!~a|b').matchers, [{ name: 'kapacitor_id', value: 'a|b', isRegex: true, isEqual: false }])
+  assert.deepEqual(silence('event=').matchers, [{ name: 'kapacitor_id', value: '', isRegex: false, isEqual: true }])
   assert.deepEqual(silence('tag.topic=orders', 'topic=kafka', 'tag.id!=7'), {
     topic: 'kafka',
     tags: { topic: 'orders' },

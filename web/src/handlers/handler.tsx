@@ -1,6 +1,7 @@
 /* The dialog in which a handler is made, changed, tested and deleted. */
 import { useState } from 'preact/hooks'
 import { confirm, Dialog } from '../ask'
+import { useWarnings, validate, Warnings } from '../findings'
 import { Button, Refusal, say, useAction } from '../parts'
 import { path } from '../route'
 import { call, drop, useAnswer } from '../server'
@@ -64,6 +65,7 @@ export function HandlerDialog({
   const [kindName, setKind] = useState(of?.kind ?? WEBHOOK)
   const [texts, setTexts] = useState<{ id?: string; topic?: string; match?: string; more?: string }>({})
   const [typed, setTyped] = useState<Typed>({})
+  const [flags, setFlags] = useState<{ fallback?: boolean; 'always-end'?: boolean }>({})
   const [act, error] = useAction()
   const task = of && taskOfTopic(of.topic)
   const answer = useAnswer<Schemas['Handler']>(of && !task ? addressOf(of) : '', 'handlers')
@@ -77,17 +79,36 @@ export function HandlerDialog({
   const isListed = ([name]: [string, unknown]) => !!kind?.options.some((o) => o.name === name)
   const unlisted = Object.entries(stored).filter((e) => !isListed(e))
   const more = texts.more ?? (unlisted.length ? JSON.stringify(Object.fromEntries(unlisted)) : '')
+  const settings = { match, ...(!of && match ? { 'always-end': true } : {}), ...flags }
+  const propose = (options: Options) => ({
+    handlers: { [`${topic}/${handler}`]: { ...answer.value, topic, id: handler, kind: kindName, ...settings, options } },
+    configures: [kind?.service?.section ?? ''] // The dialog saves the service too.
+  })
+  const readOptions = (): Options => ({
+    ...Object.fromEntries(Object.entries(stored).filter(isListed)),
+    ...readJson(more),
+    ...changesOf(kind?.options ?? [], typed)
+  })
+  const proposeTyped = () => {
+    try {
+      return task ? undefined : propose(readOptions())
+    } catch {
+      return undefined // Saving says which field cannot be read.
+    }
+  }
+  const warnings = useWarnings(proposeTyped())
 
   const saveOwn = async (options: Options) => {
-    const changes = Object.entries({ options, match }).map(([name, value]) => ({ op: 'add', path: `/${name}`, value }))
+    const refusal = (await validate(propose(options))).find((f) => f.severity === 'error')
+    if (refusal) throw new Error(refusal.message)
+    const changes = Object.entries({ options, ...settings }).map(([name, value]) => ({ op: 'add', path: `/${name}`, value }))
     if (exists) return call('PATCH', addressOf(exists), changes)
-    await call('POST', path('alerts', 'topics', topic, 'handlers'), { id: handler, kind: kindName, match, options })
+    await call('POST', path('alerts', 'topics', topic, 'handlers'), { id: handler, kind: kindName, ...settings, options })
     saved?.(topic)
     return setMade({ topic, handler })
   }
   const save = async (test: boolean) => {
-    const listed = Object.fromEntries(Object.entries(stored).filter(isListed))
-    const options = { ...listed, ...readJson(more), ...changesOf(kind?.options ?? [], typed) }
+    const options = readOptions()
     await service.save()
     if (!task) await saveOwn(options)
     if (test) await sendTest({ topic, handler })
@@ -113,6 +134,17 @@ export function HandlerDialog({
         />
       )}
     </Labelled>
+  )
+  const flag = (name: keyof typeof flags, label: string) => (
+    <label>
+      <input
+        type="checkbox"
+        name={name}
+        checked={!!(settings[name] ?? answer.value?.[name])}
+        onChange={(e) => setFlags({ ...flags, [name]: e.currentTarget.checked })}
+      />{' '}
+      {label}
+    </label>
   )
   const title = exists ? `Settings of ${handler}` : 'New handler'
   const isReady = kinds && kind && (!of || task || (answer.value && !answer.old))
@@ -151,6 +183,8 @@ export function HandlerDialog({
             set={setTyped}
           >
             {text('match', 'Only alerts that match', match, 'For example: level() == CRITICAL')}
+            {match && flag('always-end', 'Also their recoveries')}
+            {flag('fallback', 'Only alerts that no other handler of the topic matches')}
             {(kind['more-options'] || unlisted.length > 0) && text('more', 'Further options', more, 'A JSON object, as in a handler file.')}
           </OptionFields>
         )}
@@ -161,6 +195,7 @@ export function HandlerDialog({
             {text('topic', 'Topic', topic, 'It is notified of all rules with this topic.')}
           </div>
         )}
+        <Warnings of={warnings} />
         <Refusal error={error} />
         <div class="acts">
           <button class="b main" type="submit" disabled={!isReady}>

@@ -1,6 +1,7 @@
 /* A rule is changed, and its effect on past data shown, before it is saved. */
 import { useState } from 'preact/hooks'
 import { keep, kept } from '../cell'
+import { Warnings } from '../findings'
 import { count } from '../format'
 import { useKeys } from '../keys'
 import { Button, Refusal, useTitle } from '../parts'
@@ -14,7 +15,7 @@ import { type Source, useDraft } from './draft'
 import { Effect } from './effect'
 import { FormEntries } from './entries'
 import { databaseOf, type Entries, read, valuesIn, write } from './forms'
-import { Notify, useUnheard } from './notify'
+import { Notify, useRuleWarnings, useUnheard } from './notify'
 import type { Range } from './range'
 import { Review } from './review'
 import { Script, textOf } from './script'
@@ -52,6 +53,7 @@ export function Edit(source: Source) {
   const form = written &&
     rule && { ...written, set: (entries: Entries) => put({ ...rule, script: write(written.form, entries, valuesIn(rule.script)) }) }
   const name = typedName ?? (written ? `${written.entries.measurement}_${written.form.id}`.replace(/[^\p{L}\d._-]/gu, '_') : '')
+  const warnings = useRuleWarnings(id || name, rule, id ? undefined : form)
   const question =
     mistake || !values.question
       ? undefined
@@ -110,6 +112,7 @@ export function Edit(source: Source) {
             {form && <FormEntries {...form} />}
             <VarFields template={base['template-id']} rule={rule} values={values.values} put={put} />
             <Notify checked={checked} {...(form ? { form } : {})} />
+            {!review && <Warnings of={warnings} />}
             {mistake && !lacksVars && (
               <p class="say bad-w" role="alert">
                 {mistake.line ? `Line ${mistake.line}: ` : ''}
@@ -130,6 +133,7 @@ export function Edit(source: Source) {
               name={name}
               more={dbrps}
               unheard={unheard}
+              warnings={warnings}
               disabled={!!mistake || hasWrongField}
               base={base}
               rule={rule}

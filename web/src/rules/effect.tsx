@@ -17,15 +17,10 @@ export function heading(r: Result, asked: Range): string {
   const [rule, other] = r.rules
   const what = counted(r)
   const fewer = other ? other[what] - rule[what] : 0
-  const range = `in ${r['shortened-from'] ? span(Date.parse(r.to) - Date.parse(r.from)) : nameOf(asked)}`
+  const from = r['data-from'] ?? (r['shortened-from'] && r.from)
+  const range = `in ${from ? span(Date.parse(r.to) - Date.parse(from)) : nameOf(asked)}`
   if (!fewer) return `${count(rule[what], what.slice(0, -1))} ${range}${other ? ', as before' : ''}`
   return `${count(Math.abs(fewer), `${fewer > 0 ? 'fewer' : 'more'} ${what.slice(0, -1)}`)} ${range}`
-}
-
-/* Where the values begin, if that is long after the beginning of the range, as on a new server. */
-function lateStart(r: Result): number | undefined {
-  const [from, first] = [Date.parse(r.from), 1000 * (r.curve?.values[0]?.[0] ?? 0)]
-  return first - from > 0.1 * (Date.parse(r.to) - from) ? first : undefined
 }
 
 export function below(r: Result): string {
@@ -109,7 +104,7 @@ function Alerts({ of, open }: { of: Result; open: (a?: TriedAlert) => void }) {
     row[a.change === 'lost' ? 'lost' : 'rest'].push(a)
   }
   const all = [...rows.values()].sort((a, b) => b.lost.length - a.lost.length || b.rest.length - a.rest.length)
-  const from = Math.max(Date.parse(of.from), Math.min(lateStart(of) ?? 0, ...of.alerts.map((a) => Date.parse(a.begin))))
+  const from = Math.max(Date.parse(of.from), Math.min(Date.parse(of['data-from'] ?? of.from), ...of.alerts.map((a) => Date.parse(a.begin))))
   const to = Date.parse(of.to)
   const x = (time: number) => ((time - from) / (to - from)) * WIDE
   const marks = (alerts: TriedAlert[], y: number, lost: boolean) =>
@@ -284,7 +279,7 @@ export function Effect({
         </div>
         {r ? (
           <p class="muted">
-            {below(r)} {lateStart(r) && `There are values only since ${clock(lateStart(r))}.`}
+            {below(r)} {r['data-from'] && `There are values only since ${clock(r['data-from'])}.`}
           </p>
         ) : (
           stale && <p class="muted">It waits for {lacksVars ? 'the missing values' : `the correction of ${stale}`}.</p>

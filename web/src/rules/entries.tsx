@@ -1,7 +1,7 @@
 /* The entries of a form, with the names and values of the data that arrive. */
-import type { ComponentChildren } from 'preact'
+import { Warning } from '../findings'
 import { list } from '../members'
-import { Button, Mark } from '../parts'
+import { Button } from '../parts'
 import { NoData } from '../screens/next_step'
 import { useAnswer } from '../server'
 import type { Responses, Schemas } from '../types'
@@ -25,13 +25,6 @@ function useData({ database = '', measurement = '' }: Entries) {
   const stored = past?.fields?.length ? ({ database, name: measurement, series: 0, fields: past.fields, tags } as Measurement) : undefined
   return { all, m: measurementsOf(whole)[0] ?? arrived ?? stored }
 }
-
-export const Warning = ({ children }: { children: ComponentChildren }) => (
-  <div class="say" role="status">
-    <Mark level="WARNING" plain />
-    {children}
-  </div>
-)
 
 function Filters({ filters, m, set }: { filters: Filter[]; m: Measurement | undefined; set: (filters: Filter[]) => void }) {
   const tags = m?.tags.map((t) => t.name) ?? []

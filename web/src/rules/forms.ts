@@ -413,6 +413,7 @@ export const SCRIPT: Form = {
   example: '',
   entries: [...cpu, allCores, tags(), ...ends],
   script: `${BEGIN}${FROM}    |alert()
+        .id('{{ .TaskName }}:{{ .Group }}')
         .crit(lambda: "«field»" > 90.0)
         .stateChangesOnly()
         .«to»('«topic»')

@@ -1,15 +1,15 @@
 /* Who is notified of the alerts of a rule. */
-import { useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { type Finding, useWarnings, Warning } from '../findings'
 import { useKinds } from '../handlers/fields'
 import { HandlerDialog, sendTest, useTopicHandlers } from '../handlers/handler'
 import { list, some } from '../members'
 import { Button, Refusal, say, useAction } from '../parts'
 import { mayChange, useAnswer } from '../server'
 import type { Handler, OnCallAnswer } from '../types'
-import { Warning } from './entries'
-import { type Entries, wrongWithName } from './forms'
+import { type Entries, listOf, wrongWithName } from './forms'
 import { type Choice, Pick } from './pick'
-import type { Checked } from './rule'
+import type { Checked, Rule } from './rule'
 
 const SCHEDULE = 'onCall:' // before its name, in the list that also has the topics
 
@@ -19,6 +19,25 @@ const namesOf = (all: Handler[], topic: string): string[] => all.filter((h) => h
 export function useUnheard(checked: Checked | undefined): string | undefined {
   const handlers = useTopicHandlers()
   return handlers && checked?.alerts?.find((a) => !a.handlers && !namesOf(handlers, a.topic).length)?.topic
+}
+
+/* Mistakes between the rule and the other definitions. The editor shows those of the script, and Unheard a topic without handlers.
+ * The form of a new rule is grouped by the tags that handlers match; each is added once, so that the user can remove it. */
+export function useRuleWarnings(
+  id: string,
+  rule: Rule | undefined,
+  newForm?: { entries: Entries; set: (entries: Entries) => void }
+): Finding[] {
+  const handlers = useTopicHandlers()?.map((h) => [h.topic, h.handler])
+  const found = useWarnings(rule && { tasks: { [id]: { script: rule.script, vars: rule.vars } } }, handlers)
+  const added = useRef<string[]>([])
+  useEffect(() => {
+    const tags = found.flatMap((f) => f.tag ?? []).filter((tag) => !added.current.includes(tag) && !wrongWithName(tag))
+    if (!newForm || !tags.length) return
+    added.current.push(...tags)
+    newForm.set({ ...newForm.entries, tags: [...new Set([...listOf(newForm.entries.tags), ...tags])].join(', ') })
+  }, [found])
+  return found.filter((f) => f.check !== 'script' && f.check !== 'no-handler')
 }
 
 export function Unheard({ topic }: { topic: string }) {

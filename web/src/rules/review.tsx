@@ -1,5 +1,6 @@
 /* What changes, and why: the last step before a rule is saved. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { type Finding, Warnings } from '../findings'
 import { since } from '../format'
 import { Button, Refusal, say, useAction } from '../parts'
 import { go, path } from '../route'
@@ -42,6 +43,7 @@ export function Review({
   name,
   more,
   unheard,
+  warnings,
   disabled,
   base,
   rule,
@@ -53,6 +55,7 @@ export function Review({
   name: string
   more: object // of a new task
   unheard: string | undefined // the topic, if nobody would be notified
+  warnings: Finding[]
   disabled: boolean
   base: Version
   rule: Rule
@@ -113,6 +116,7 @@ export function Review({
         </div>
       )}
       {unheard !== undefined && <Unheard topic={unheard} />}
+      <Warnings of={warnings} />
       <div class="part">
         <h2>{newer ? `What ${whoOf(newer)} changed` : id ? 'What changes' : `The script of ${name}`}</h2>
         {id ? <Difference from={base} to={newer ?? rule} /> : <pre>{rule.script}</pre>}

@@ -1,9 +1,10 @@
 /* The vars of a template or a task that are not among its values: texts, conditions, lists, and numbers without a default. */
+
+import { Warning } from '../findings'
 import { list } from '../members'
 import { path } from '../route'
 import { useAnswer } from '../server'
 import type { Schemas } from '../types'
-import { Warning } from './entries'
 import { choicesOf, Pick } from './pick'
 import { isSet, type Rule, readVar, type Value, type Var, varText } from './rule'
 

@@ -5,6 +5,7 @@ import { Bars } from '../bars'
 import { clock, count, number, took } from '../format'
 import { useKinds } from '../handlers/fields'
 import { HandlerDialog, sendTest, taskOfTopic } from '../handlers/handler'
+import { RouteDialog } from '../handlers/routing'
 import { nameOf } from '../members'
 import { Button, Mark, Refusal, Section, State, say, useAction, useTitle, wide } from '../parts'
 import { go, path, place, withQuery } from '../route'
@@ -287,6 +288,9 @@ export function Deliveries() {
       <State of={{ ...handlers, value: lost.value }} />
       <div class="verdict">
         <h1>{handlers.value ? verdict(all, handlers.value['dead-letters']) : 'Deliveries'}</h1>
+        {all.some((h) => h.topic && !taskOfTopic(h.topic)) && (
+          <Button label="Who would be notified?" act={() => go(withQuery({ route: 'yes' }), true)} />
+        )}
         {mayChange() && handlers.value && (
           <Button main={!all.length} label="New handler…" act={() => go(withQuery({ new: TOPIC }), true)} />
         )}
@@ -297,6 +301,7 @@ export function Deliveries() {
           people who are on call, one after the other.
         </p>
       )}
+      {query.has('route') && <RouteDialog close={() => go(withQuery({ route: '' }), true)} />}
       {mayChange() && query.has('new') && <HandlerDialog topic={query.get('new') ?? TOPIC} close={closeDialog} />}
       {mayChange() && changing && <HandlerDialog key={settingsOf(changing)} of={changing} close={closeDialog} />}
       {all.length > 0 && !event && (

@@ -112,6 +112,7 @@ function Notified({ e }: { e: AlertRow }) {
   return (
     <div class="part">
       <h2>Who was notified?</h2>
+      {value['held-by'] && <p>Further notifications are held back by {value['held-by']}.</p>}
       {!value.receivers.length && (
         <p class="muted">
           Nobody: its topics have no handlers.{' '}

@@ -1,0 +1,50 @@
+/* What the server's validation finds in a definition while it is written. */
+import type { ComponentChildren } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { Mark } from './parts'
+import { call } from './server'
+import type { Responses } from './types'
+
+const PAUSE = 300
+
+export type Finding = Responses['checkDefinitions']['findings'][number]
+
+export const validate = async (proposal: object): Promise<Finding[]> =>
+  (await call<Responses['checkDefinitions']>('POST', '/definitions/check', proposal)).findings
+
+/* The server is asked again when `stored` changes, which stands for its other definitions. */
+export function useWarnings(proposal: object | undefined, stored?: unknown): Finding[] {
+  const [found, setFound] = useState<Finding[]>([])
+  useEffect(() => {
+    if (!proposal) return
+    let latest = true
+    const ask = () =>
+      validate(proposal).then(
+        (all) => latest && setFound(all.filter((f) => f.severity === 'warning')),
+        () => {} // the bar says that the server does not answer
+      )
+    const timer = setTimeout(ask, PAUSE)
+    return () => {
+      latest = false
+      clearTimeout(timer)
+    }
+  }, [JSON.stringify([proposal, stored])])
+  return found
+}
+
+export const Warning = ({ children }: { children: ComponentChildren }) => (
+  <div class="say" role="status">
+    <Mark level="WARNING" plain />
+    {children}
+  </div>
+)
+
+export const Warnings = ({ of }: { of: Finding[] }) => (
+  <>
+    {of.map(({ message, line }) => (
+      <Warning key={`${line} ${message}`}>
+        <span>{message.charAt(0).toUpperCase() + message.slice(1)}.</span>
+      </Warning>
+    ))}
+  </>
+)

@@ -1,0 +1,61 @@
+/* The dialog that shows who would be notified of an alert with given tags. */
+import { useState } from 'preact/hooks'
+import { Dialog } from '../ask'
+import { Warning } from '../findings'
+import { Button, Refusal } from '../parts'
+import { path } from '../route'
+import { useAnswer } from '../server'
+import type { Responses } from '../types'
+import { Labelled } from './fields'
+import { useTopicHandlers } from './handler'
+
+export function RouteDialog({ close }: { close: () => void }) {
+  const topics = [...new Set(useTopicHandlers()?.map((h) => h.topic))]
+  const [chosen, setTopic] = useState<string>()
+  const [text, setText] = useState('')
+  const topic = chosen ?? topics[0]
+  const labels = text.match(/[^\s=]+=("[^"]*"|\S*)/g) ?? []
+  const query = new URLSearchParams(labels.map((label) => ['label', label.replaceAll('"', '')]))
+  const { value, error } = useAnswer<Responses['showRoute']>(topic ? `/alerts/route${path(topic)}?${query}` : '', 'handlers silences')
+  return (
+    <Dialog label="Who would be notified?" close={close} wide>
+      <div class="pad settings">
+        <h2 class="big">Who would be notified?</h2>
+        <div class="pair">
+          <Labelled label="Topic">
+            {(props) => (
+              <select {...props} value={topic} onChange={(e) => setTopic(e.currentTarget.value)}>
+                {topics.map((t) => (
+                  <option key={t}>{t}</option>
+                ))}
+              </select>
+            )}
+          </Labelled>
+          <Labelled label="Tags of the alert" about="For example: team=db level=warning task=cpu">
+            {(props) => (
+              <input
+                {...props}
+                name="labels"
+                value={text}
+                autocomplete="off"
+                autocapitalize="off"
+                onInput={(e) => setText(e.currentTarget.value)}
+              />
+            )}
+          </Labelled>
+        </div>
+        <Refusal error={error} />
+        {value && !value['reaches-somebody'] && <Warning>Nobody would be notified of this {value.level.toLowerCase()} alert.</Warning>}
+        {value?.receivers.map((r) => (
+          <p key={`${r.topic}/${r.handler}`} class={r.notified ? '' : 'muted'}>
+            <b>{r.topic === topic ? r.handler : `${r.topic}/${r.handler}`}</b> {r.notified ? 'is notified' : 'is not notified'}
+            {r.detail && `: ${r.detail}`}
+          </p>
+        ))}
+        <div class="acts">
+          <Button label="Close" act={close} />
+        </div>
+      </div>
+    </Dialog>
+  )
+}
