@@ -372,6 +372,9 @@ static enum kap_status foresee(const struct kap_graph_node *node, struct kap_err
         return kap_fail(err, KAP_EINVAL,
                         "unknown precision '%.*s', so nanoseconds are written: use n, u, ms, s, m or h",
                         KAP_STR_ARG(c->precision));
+    if (c->precision.n > strlen("ms"))
+        return kap_fail(err, KAP_EINVAL, "InfluxDB has no precision '%.*s'; it is taken as '%s'",
+                        KAP_STR_ARG(c->precision), kap_line_precision_name(kap_line_precision(c->precision)));
     for (size_t i = 0; i < KAP_COUNT(consistencies); i++)
         if (kap_str_is_nocase(c->consistency, consistencies[i]))
             return KAP_OK;

@@ -97,6 +97,7 @@ TEST(unknown_names_in_a_script_are_named)
     expect_findings("", BY_HOST "|alert().topic('tt')", NULL, "no-handler");
     expect_findings("", BY_HOST "|alert().onCall('ops')", NULL, "unknown-name");
     expect_findings("", BY_HOST "|alert().kafka().kafkaTopic('k')", NULL, "");
+    expect_findings("", BY_HOST "|influxDBOut().precision('x')", NULL, "script");
     expect_findings("", BY_HOST "|alert().post()", NULL, "invalid");
     expect_findings("", BY_HOST "|alert().post().endpoint('of-the-server').kafka().cluster('c').kafkaTopic('k')", NULL,
                     "");
