@@ -204,10 +204,10 @@ class FirstRule(Page):
         self.type_range(180, -600)
         self.b.sees('2 alerts in 3 h from')
         self.click('24 hours')
-        self.b.sees('2 alerts in 24 hours')
+        self.b.sees('2 alerts in 3 h', 'There are values only since')
 
         self.b.drag('.level.l-WARNING', -25)
-        self.b.sees('1 alert in 24 hours')
+        self.b.sees('1 alert in 3 h')
         self.assertTrue(85 < float(self.b.eval('document.querySelector("#value-warn").value')) < 95)
         self.click('[id=value-crit]')
         self.b.type(',5')
