@@ -46,6 +46,10 @@ KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, POLLED)
 /* Memory */
 
 /* Queries and scrapes */
+KIND(STORE_FAILS, "StoreFails", "store", CLUSTER, CRITICAL, 3, 30, 0)
+KIND(SCRAPER_FAILS, "ScraperFails", "scraper", CLUSTER, CRITICAL, 0, 30, 0)
+KIND(SCRAPER_LATE, "ScraperLate", "scraper", MEMBER, ERROR, 5, 30, 60)
+KIND(DISCOVERY_FAILS, "DiscoveryFails", "discovery", CLUSTER, ERROR, 0, 30, 0)
 
 /* Requests of tasks, UDFs and sideloads */
 KIND(REQUESTS_FAIL, "RequestsFail", "destination", CLUSTER, ERROR, 5, 60, 600)

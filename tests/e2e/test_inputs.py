@@ -20,6 +20,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import SERVERS, Cluster, free_ports, requires, self_signed, soak_only, wait_for  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 
@@ -242,6 +243,30 @@ class Inputs(unittest.TestCase):
             return series[0]['values'][-1] if series else None
         wait_for('a line with an exemplar and a time in seconds', lambda: value('app') == ['2023-11-14T22:13:20.789Z', 17])
         wait_for('a metric of Prometheus', lambda: (value('prometheus') or [0, 0])[1] == 1)
+
+    def test_a_scrape_outlasts_a_change_of_targets_beside_a_discovery_that_hangs(self):
+        began, found, over = threading.Event(), threading.Event(), threading.Event()
+        values = iter([b'load 1\n'])  # Only the first scrape has a point.
+
+        def respond_slowly(_):
+            value = next(values, b'')
+            began.set()
+            found.wait(60)
+            return 200, value
+        slow, new, consul = (Endpoint(f) for f in (respond_slowly, lambda _: found.set() or 200, lambda _: over.wait(60) and 503))
+        for end in slow.close, new.close, consul.close, over.set:
+            self.addCleanup(end)
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        config = ''.join(f'[[{kind}]]\nenabled = true\nid = "{name}"\n{option}\n[[scraper]]\nenabled = true\nname = "{name}"\ndb = "d"\n'
+                         f'rp = "autogen"\nscrape-interval = "{interval}"\ndiscoverer-service = "{kind}"\ndiscoverer-id = "{name}"\n'
+                         for kind, name, interval, option in (('consul', 'hangs', '1s', f'address = "127.0.0.1:{consul.port}"'),
+                                                              ('file-discovery', 'slow', '8s', f'files = ["{folder}/slow*.json"]'),
+                                                              ('file-discovery', 'new', '200ms', f'files = ["{folder}/new*.json"]')))
+        self.start(config, 'd', 'load', 'instance')
+        for name, target, asked in ('slow', slow, began), ('new', new, found):
+            (folder / f'{name}.json').write_text(json.dumps([{'targets': [f'127.0.0.1:{target.port}']}]))
+            wait_for(f'the {name} target is asked', asked.is_set, 20)
+        wait_for('the point of the first scrape', self.rows)
 
     @requires('namespaces')
     def test_discoveries(self):

@@ -5,11 +5,16 @@
 #include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/pool.h"
+#include "base/problems.h"
 #include "base/timer.h"
 
 #define WATCH_NS KAP_S
+#define HANGS_NS KAP_MINUTE /* A look that takes longer is a problem. Reading a file has no time limit. */
 
 struct source {
+    struct kap_discoveries *owner;
+    char *name; /* kind and ID */
     const struct kap_discoverer *kind;
     const struct kap_discovery *config; /* stays valid */
     struct kap_found found;
@@ -17,6 +22,9 @@ struct source {
     int64_t look_ns; /* when to look again at the latest, if the state of the source shows whether it has changed */
     uint64_t state;
     bool used, failing;
+    bool busy;           /* A job looks at it, so it must not be freed. */
+    int64_t began_ns;    /* of that job */
+    _Atomic bool cancel; /* The result of that job is not needed any more. */
     struct source *next;
 };
 
@@ -26,7 +34,7 @@ struct kap_discoveries {
     struct kap_timer timer;
     kap_mutex lock; /* guards what is below */
     struct source *sources;
-    _Atomic bool stopping;
+    pthread_cond_t ended; /* a job */
 };
 
 static const struct kap_discoverer *const kinds[] = {
@@ -76,6 +84,9 @@ static void report(struct source *s, enum kap_status st, const struct kap_error 
         kap_log(KAP_LOG_INFO, "scraper", "discovery works again", kap_kv_s("discoverer", s->kind->section.name),
                 kap_kv_n("id", s->config->id));
     s->failing = st != KAP_OK;
+    if (s->failing)
+        kap_problem_raise(KAP_PROBLEM_DISCOVERY_FAILS, kap_str(s->name),
+                          "discovery %s fails, so its targets are not updated: %s", s->name, err->msg);
 }
 
 static void set_due(struct source *s)
@@ -95,20 +106,20 @@ static bool is_worth_a_look(struct kap_discoveries *d, const struct source *s)
     return state != s->state || config != s->config;
 }
 
-/* Under the lock, which is released while it looks. Only the timer removes sources, so `s` stays valid. */
+/* Under the lock, which is released while it looks. */
 static void look(struct kap_discoveries *d, struct source *s)
 {
     struct kap_found found;
     struct kap_error err = { 0 };
     const struct kap_discovery *config = s->config;
     kap_found_init(&found);
-    found.before = &s->found; /* which only the timer changes */
+    found.before = &s->found; /* which only this job changes */
     kap_unlock(&d->lock);
     const uint64_t state = s->kind->state ? s->kind->state(config) : 0;
-    const enum kap_status st = s->kind->look(config, &d->stopping, &found, &err);
+    const enum kap_status st = s->kind->look(config, &s->cancel, &found, &err);
     kap_lock(&d->lock);
     bool other = false;
-    if (atomic_load(&d->stopping) || s->config != config) { /* of no use any more */
+    if (atomic_load(&s->cancel)) { /* of no use any more */
         kap_found_done(&found);
         return;
     }
@@ -132,41 +143,67 @@ static void look(struct kap_discoveries *d, struct source *s)
 
 static void free_source(struct source *s)
 {
+    kap_problem_end(KAP_PROBLEM_DISCOVERY_FAILS, kap_str(s->name));
+    kap_free(s->name);
     kap_found_done(&s->found);
     kap_free(s);
 }
 
-/* Removes sources that are not used any more; returns the one to look at first. */
-static struct source *tidy(struct kap_discoveries *d)
+/* Each source has a job of its own, so one that hangs delays no other. */
+static void update_source(void *source)
 {
-    struct source *first = NULL;
+    struct source *s = source;
+    struct kap_discoveries *d = s->owner;
+    kap_lock(&d->lock);
+    if (is_worth_a_look(d, s))
+        look(d, s);
+    else
+        set_due(s);
+    if (!s->failing)
+        kap_problem_end(KAP_PROBLEM_DISCOVERY_FAILS, kap_str(s->name));
+    s->busy = false;
+    kap_timer_within(&d->timer, 0);
+    pthread_cond_signal(&d->ended);
+    kap_unlock(&d->lock);
+}
+
+/* Under the lock. Returns when the source needs the timer again. */
+static int64_t tend_source(struct source *s, int64_t now_ns)
+{
+    if (!s->busy && s->due_ns > now_ns)
+        return s->due_ns;
+    if (!s->busy) {
+        atomic_store(&s->cancel, false);
+        s->began_ns = now_ns;
+        s->busy = kap_run_in_background("discovery", update_source, s);
+        return now_ns + WATCH_NS;
+    }
+    if (now_ns < s->began_ns + HANGS_NS)
+        return s->began_ns + HANGS_NS;
+    kap_problem_raise(KAP_PROBLEM_DISCOVERY_FAILS, kap_str(s->name),
+                      "discovery %s hangs, so its targets are not updated", s->name);
+    return INT64_MAX;
+}
+
+static int64_t tend_sources(void *ctx)
+{
+    struct kap_discoveries *d = ctx;
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    int64_t next_ns = INT64_MAX;
+    kap_lock(&d->lock);
     for (struct source **at = &d->sources; *at;) {
         struct source *s = *at;
-        if (!s->used) {
+        if (!s->used && !s->busy) {
             *at = s->next;
             free_source(s);
             continue;
         }
-        if (!first || s->due_ns < first->due_ns)
-            first = s;
+        const int64_t due_ns = tend_source(s, now_ns);
+        next_ns = KAP_MIN(next_ns, due_ns);
         at = &s->next;
     }
-    return first;
-}
-
-static int64_t look_at_next(void *ctx)
-{
-    struct kap_discoveries *d = ctx;
-    kap_lock(&d->lock);
-    struct source *s = tidy(d);
-    const int64_t wait_ns = s && s->due_ns != INT64_MAX ? s->due_ns - kap_clock_mono(&kap_clock_system)
-                                                        : KAP_TIMER_IDLE;
-    if (s && wait_ns <= 0 && is_worth_a_look(d, s))
-        look(d, s);
-    else if (s && wait_ns <= 0)
-        set_due(s);
     kap_unlock(&d->lock);
-    return wait_ns;
+    return next_ns == INT64_MAX ? KAP_TIMER_IDLE : next_ns - now_ns;
 }
 
 /* ---- which there are ---- */
@@ -221,6 +258,8 @@ static void use_one(struct kap_discoveries *d, const struct kap_config *config, 
         return;
     if (!s) {
         s = KAP_NEW(struct source);
+        s->owner = d;
+        s->name = kap_asprintf("%s/%.*s", kind->section.name, KAP_STR_ARG(c->id));
         s->kind = kind;
         s->next = d->sources;
         d->sources = s;
@@ -234,22 +273,26 @@ void kap_discoveries_use(struct kap_discoveries *d, const struct kap_config *con
                          const struct kap_discovery_use *uses, size_t n)
 {
     kap_lock(&d->lock);
-    for (struct source *s = d->sources; s; s = s->next)
+    for (struct source *s = d->sources; s; s = s->next) {
         s->used = false;
+        atomic_store(&s->cancel, true);
+    }
     for (size_t i = 0; i < n; i++)
         use_one(d, config, &uses[i]);
     kap_timer_within(&d->timer, 0);
     kap_unlock(&d->lock);
 }
 
-void kap_discoveries_each(struct kap_discoveries *d, const struct kap_discovery_use *use,
+bool kap_discoveries_each(struct kap_discoveries *d, const struct kap_discovery_use *use,
                           void (*fn)(void *ctx, const struct kap_found_target *t), void *ctx)
 {
     kap_lock(&d->lock);
     const struct source *s = find_source(d, use);
     for (size_t i = 0; s && i < s->found.n; i++)
         fn(ctx, &s->found.v[i]);
+    const bool exists = s != NULL;
     kap_unlock(&d->lock);
+    return exists;
 }
 
 /* ---- life ---- */
@@ -261,7 +304,8 @@ enum kap_status kap_discoveries_new(void (*changed)(void *ctx), void *ctx, struc
     d->changed = changed;
     d->ctx = ctx;
     kap_mutex_init(&d->lock, "scraping/discoveries");
-    kap_timer_start(&d->timer, "discovery", look_at_next, d, KAP_TIMER_IDLE);
+    pthread_cond_init(&d->ended, NULL);
+    kap_timer_start(&d->timer, "discovery", tend_sources, d, KAP_TIMER_IDLE);
     *ret = d;
     return KAP_OK;
 }
@@ -270,8 +314,15 @@ void kap_discoveries_free(struct kap_discoveries *d)
 {
     if (!d)
         return;
-    atomic_store(&d->stopping, true);
     kap_timer_stop(&d->timer);
+    kap_lock(&d->lock);
+    for (struct source *s = d->sources; s; s = s->next)
+        atomic_store(&s->cancel, true);
+    for (const struct source *s = d->sources; s; s = s->next)
+        while (s->busy)
+            kap_cond_wait(&d->ended, &d->lock);
+    kap_unlock(&d->lock);
+    pthread_cond_destroy(&d->ended);
     for (struct source *next; d->sources; d->sources = next) {
         next = d->sources->next;
         free_source(d->sources);

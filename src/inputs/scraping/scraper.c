@@ -2,20 +2,28 @@
 
 #include "base/address.h"
 #include "base/duration.h"
+#include "base/heap.h"
 #include "base/http.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "base/problems.h"
 #include "base/thread.h"
 #include "inputs/scraping/discoveries.h"
 #include "config/http_client.h"
 #include "inputs/scraping/prometheus.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define BODY_BYTES ((size_t)64 << 20)
-#define LOOK_NS KAP_S /* at the latest, for targets that are due */
+enum {
+    SPREAD_STEPS = 100, /* of an interval. The targets of one step share a wake-up. */
+    FILES_SHARE = 4,    /* Idle connections take at most one of so many file descriptors: 16,384 under systemd. */
+};
 
 struct scraper {
     bool enabled;
@@ -27,17 +35,40 @@ struct scraper {
     int64_t interval_ns, timeout_ns;
 };
 
-struct target {
+enum health {
+    UNKNOWN,
+    UP,
+    DOWN,
+    OTHERS_UP, /* of a target that another member scrapes; see needs_check() */
+    OTHERS_DOWN,
+    HEALTHS
+};
+
+struct job {                 /* an enabled scraper */
     const struct scraper *c; /* in a configuration that stays valid */
+    char *name;              /* differs from that of other jobs */
+    size_t targets[HEALTHS];
+    char *failure; /* the latest one, with its target */
+    bool has_discovery;
+    uint64_t refresh; /* the latest one that has found it */
+};
+
+struct target {
+    struct job *job;
     struct kap_arena *arena; /* of url and tags */
     const char *url;
-    struct kap_reading_tag *tags;
+    struct kap_reading_tag *tags; /* The first one is `instance`. */
     size_t ntags;
-    bool down;
-    int64_t due_ns, asked_ns;
+    enum health health;
+    bool down;   /* Its failure was logged. */
+    bool is_own; /* This member writes the points of the present request. */
+    uint64_t refresh;
+    int64_t interval_ns;              /* with which due_ns was computed */
+    int64_t due_ns, ended_ns;         /* monotonic */
+    int64_t asked_ns;                 /* the time of its points */
+    size_t place;                     /* in the schedule; SIZE_MAX: it is not in it, as during its request */
     struct kap_input_request request; /* easy NULL: none is under way */
     struct kap_buf body;
-    struct target *next;
 };
 
 struct kap_scraper {
@@ -48,8 +79,90 @@ struct kap_scraper {
     CURLM *multi;
     struct kap_discoveries *discoveries;
     const struct kap_config *config; /* the thread's own, as what follows */
-    struct target *targets;
+    struct kap_map *jobs;            /* by name */
+    struct kap_map *targets;         /* by the scraper's name, the URL and the tags */
+    struct kap_heap schedule;
+    uint64_t refreshes;
 };
+
+/* ---- the health of a scraper ---- */
+
+static void report_job(const struct job *j)
+{
+    const struct scraper *c = j->c;
+    const size_t *n = j->targets;
+    if (!j->has_discovery)
+        kap_problem_raise(KAP_PROBLEM_SCRAPER_FAILS, kap_str(j->name),
+                          "scraper %.*s has no targets: no enabled [[%.*s]] has the id \"%.*s\"", KAP_STR_ARG(c->name),
+                          KAP_STR_ARG(c->discoverer_service), KAP_STR_ARG(c->discoverer_id));
+    else if (n[UP] || n[OTHERS_UP] || !n[DOWN])
+        kap_problem_end(KAP_PROBLEM_SCRAPER_FAILS, kap_str(j->name));
+    else if (!n[UNKNOWN])
+        kap_problem_raise(KAP_PROBLEM_SCRAPER_FAILS, kap_str(j->name),
+                          "no target of scraper %.*s answers (%zu tried): %s", KAP_STR_ARG(c->name),
+                          n[DOWN] + n[OTHERS_DOWN], j->failure);
+}
+
+static void set_health(struct target *t, enum health health)
+{
+    assert(t->job->targets[t->health] > 0);
+    t->job->targets[t->health]--;
+    t->job->targets[health]++;
+    t->health = health;
+    report_job(t->job);
+}
+
+/* The share of a member may be a single dead host. So when all its targets are down, it also asks those of other members until
+ * one answers, and then only that one. These requests give no points. */
+static bool needs_check(const struct target *t)
+{
+    const size_t *n = t->job->targets;
+    return n[DOWN] && !n[UP] && (!n[OTHERS_UP] || t->health == OTHERS_UP);
+}
+
+/* ---- the schedule ---- */
+
+static int compare_due(const void *a, const void *b)
+{
+    const struct target *x = a, *y = b;
+    return x->due_ns < y->due_ns ? -1 : x->due_ns > y->due_ns;
+}
+
+static void set_place(void *target, size_t index)
+{
+    ((struct target *)target)->place = index;
+}
+
+static void unschedule_target(struct kap_scraper *s, struct target *t)
+{
+    if (t->place != SIZE_MAX)
+        kap_heap_remove(&s->schedule, t->place);
+    t->place = SIZE_MAX;
+}
+
+/* The wall clock is read only here, so that a target keeps its rhythm after a restart, and on another member. */
+static void spread_target(struct kap_scraper *s, struct target *t, uint64_t hash)
+{
+    const int64_t interval_ns = t->interval_ns = t->job->c->interval_ns;
+    const int64_t step_ns = (int64_t)(hash % SPREAD_STEPS) * (interval_ns / SPREAD_STEPS);
+    const int64_t wait_ns = step_ns - kap_clock_wall(&kap_clock_system) % interval_ns;
+    unschedule_target(s, t);
+    t->due_ns = kap_clock_mono(&kap_clock_system) + (wait_ns < 0 ? wait_ns + interval_ns : wait_ns);
+    if (!t->request.easy)
+        kap_heap_push(&s->schedule, t);
+}
+
+/* Missed scrapes are not made up for. Time-outs of a dead target add up to one now and then, which is not the scraper's fault. */
+static void advance_target(struct target *t, int64_t now_ns)
+{
+    const int64_t late_ns = now_ns - (t->health == UP ? t->due_ns : KAP_MAX(t->due_ns, t->ended_ns));
+    const struct kap_str name = kap_str(t->job->name);
+    t->due_ns += ((now_ns - t->due_ns) / t->interval_ns + 1) * t->interval_ns;
+    if (t->is_own && late_ns >= KAP_MAX(t->interval_ns, KAP_S))
+        kap_problem_raise(KAP_PROBLEM_SCRAPER_LATE, name,
+                          "scraper %.*s cannot keep its interval: a scrape was %lld s late", KAP_STR_ARG(name),
+                          (long long)(late_ns / KAP_S));
+}
 
 /* ---- which targets there are ---- */
 
@@ -118,9 +231,31 @@ static bool is_listed(const struct kap_strings *list, struct kap_str s)
 }
 
 struct adding {
-    struct target *list;
+    struct kap_scraper *s;
     const struct scraper *c;
+    struct job *job;
 };
+
+/* A target that is known keeps its time and its request. Takes the arena of `found`. */
+static void keep_target(struct kap_scraper *s, const struct target *found)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    kap_buf_addf(&key, "%s\n%s", found->job->name, found->url);
+    for (size_t i = 0; i < found->ntags; i++)
+        kap_buf_addf(&key, "\n%.*s=%.*s", KAP_STR_ARG(found->tags[i].key), KAP_STR_ARG(found->tags[i].value));
+    struct target *t = kap_map_get(s->targets, kap_buf_str(&key));
+    if (t) {
+        kap_arena_free(found->arena);
+    } else {
+        t = KAP_NEW(struct target);
+        *t = *found;
+        t->job->targets[UNKNOWN]++;
+        kap_map_put(s->targets, kap_buf_str(&key), t);
+    }
+    t->refresh = s->refreshes;
+    if (t->interval_ns != t->job->c->interval_ns)
+        spread_target(s, t, kap_str_hash(kap_buf_str(&key)));
+}
 
 static void add_target(void *ctx, const struct kap_found_target *found)
 {
@@ -137,10 +272,9 @@ static void add_target(void *ctx, const struct kap_found_target *found)
     KAP_AUTO_BUF struct kap_buf url = { 0 };
     kap_buf_addf(&url, "%.*s://%.*s%.*s", KAP_STR_ARG(scheme), KAP_STR_ARG(address), KAP_STR_ARG(path));
     add_params(&url, to->c, found);
-    struct target *t = KAP_NEW(struct target);
-    *t = (struct target){ .c = to->c, .arena = a, .url = kap_arena_str(a, kap_buf_str(&url)).p, .next = to->list };
-    add_tags(t, found, instance);
-    to->list = t;
+    struct target t = { .job = to->job, .arena = a, .url = kap_arena_str(a, kap_buf_str(&url)).p, .place = SIZE_MAX };
+    add_tags(&t, found, instance);
+    keep_target(to->s, &t);
 }
 
 static void end_request(struct kap_scraper *s, struct target *t)
@@ -151,13 +285,32 @@ static void end_request(struct kap_scraper *s, struct target *t)
     kap_buf_done(&t->body);
 }
 
-static void free_targets(struct kap_scraper *s, struct target *t)
+/* Frees the targets and jobs that the latest refresh has not found. */
+static void remove_stale(struct kap_scraper *s)
 {
-    for (struct target *next; t; t = next) {
-        next = t->next;
+    struct kap_str key;
+    void *v;
+    for (size_t i = 0; kap_map_next(s->targets, &i, &key, &v);) {
+        struct target *t = v;
+        if (t->refresh == s->refreshes)
+            continue;
+        t->job->targets[t->health]--;
+        unschedule_target(s, t);
         end_request(s, t);
         kap_arena_free(t->arena);
-        kap_free(t);
+        kap_free(kap_map_del(s->targets, key));
+    }
+    for (size_t i = 0; kap_map_next(s->jobs, &i, &key, &v);) {
+        struct job *j = v;
+        if (j->refresh == s->refreshes) {
+            report_job(j);
+            continue;
+        }
+        kap_problem_end(KAP_PROBLEM_SCRAPER_FAILS, key);
+        kap_problem_end(KAP_PROBLEM_SCRAPER_LATE, key);
+        kap_free(j->name);
+        kap_free(j->failure);
+        kap_free(kap_map_del(s->jobs, key));
     }
 }
 
@@ -180,27 +333,36 @@ static void configure(struct kap_scraper *s)
     kap_free(uses);
 }
 
-/* A target that was there before keeps its time. */
+static void refresh_job(struct kap_scraper *s, const struct scraper *c)
+{
+    const struct kap_discovery_use use = { c->discoverer_service, c->discoverer_id };
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    struct job *j;
+    kap_buf_add(&name, c->name);
+    while ((j = kap_map_get(s->jobs, kap_buf_str(&name))) && j->refresh == s->refreshes)
+        kap_buf_addc(&name, '+'); /* A file may have two sections of one name. */
+    if (!j) {
+        j = KAP_NEW(struct job);
+        j->name = kap_strdup(name.p);
+        kap_map_put(s->jobs, kap_buf_str(&name), j);
+    }
+    j->c = c;
+    j->refresh = s->refreshes;
+    j->has_discovery = kap_discoveries_each(s->discoveries, &use, add_target, &(struct adding){ s, c, j });
+}
+
 static void refresh(struct kap_scraper *s)
 {
-    struct target *fresh = NULL;
     size_t n;
     const struct scraper *scrapers = kap_config_elements(s->config, "scraper", &n);
-    for (size_t i = 0; i < n; i++) {
-        const struct kap_discovery_use use = { scrapers[i].discoverer_service, scrapers[i].discoverer_id };
-        struct adding to = { fresh, &scrapers[i] };
+    s->refreshes++;
+    for (size_t i = 0; i < n; i++)
         if (scrapers[i].enabled)
-            kap_discoveries_each(s->discoveries, &use, add_target, &to);
-        fresh = to.list;
-    }
-    for (struct target *t = fresh; t; t = t->next)
-        for (const struct target *old = s->targets; old; old = old->next)
-            if (strcmp(old->url, t->url) == 0 && kap_str_eq(old->c->name, t->c->name)) {
-                t->due_ns = old->due_ns;
-                t->down = old->down;
-            }
-    free_targets(s, s->targets);
-    s->targets = fresh;
+            refresh_job(s, &scrapers[i]);
+    remove_stale(s);
+    /* Each target keeps its connection, as a TLS handshake costs more than most scrapes. */
+    const long wanted = (long)kap_map_len(s->targets) + 1, most = sysconf(_SC_OPEN_MAX) / FILES_SHARE;
+    curl_multi_setopt(s->multi, CURLMOPT_MAXCONNECTS, KAP_MIN(wanted, most));
 }
 
 /* ---- asking ---- */
@@ -212,15 +374,10 @@ static size_t keep(char *p, size_t size, size_t n, void *ctx)
     return body->failed ? 0 : size * n;
 }
 
-static void ask(struct kap_scraper *s, struct target *t, int64_t now_ns)
+static void ask(struct kap_scraper *s, struct target *t)
 {
-    const struct scraper *c = t->c;
-    t->due_ns = t->due_ns ? t->due_ns + c->interval_ns : now_ns + c->interval_ns;
-    if (t->due_ns <= now_ns) /* what was missed is not made up for */
-        t->due_ns = now_ns + c->interval_ns;
-    t->asked_ns = now_ns;
-    if (kap_intake_has_members(s->opt.intake) && !s->opt.is_first(s->opt.ctx, kap_str(t->url)))
-        return;
+    const struct scraper *c = t->job->c;
+    t->asked_ns = kap_clock_wall(&kap_clock_system);
     if (!kap_input_request_begin(&t->request, t->url, &c->tls))
         return;
     CURL *h = t->request.easy;
@@ -259,6 +416,10 @@ static void add_own(const struct target *t, const char *name, double value, stru
 /* Logged when a target fails first, not each time. */
 static void report_down(struct target *t, const char *why)
 {
+    kap_free(t->job->failure);
+    t->job->failure = kap_asprintf("%.*s: %s", KAP_STR_ARG(t->tags[0].value), why);
+    if (!t->is_own)
+        return;
     if (!t->down)
         kap_log(KAP_LOG_WARN, "scraper", "cannot scrape a target", kap_kv_s("url", t->url), kap_kv_s("err", why));
     t->down = true;
@@ -274,6 +435,7 @@ static void answered(struct kap_scraper *s, struct target *t, CURLcode code)
     char why[64];
     curl_easy_getinfo(t->request.easy, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_getinfo(t->request.easy, CURLINFO_TOTAL_TIME, &seconds);
+    kap_http_note_result(t->request.easy, code);
     const bool has_answer = code == CURLE_OK && status == 200;
     snprintf(why, sizeof why, "HTTP status %ld", status);
     if (has_answer)
@@ -286,13 +448,18 @@ static void answered(struct kap_scraper *s, struct target *t, CURLcode code)
     t->down = t->down && !up;
     add_own(t, "up", up, &taken.lines);
     add_own(t, "scrape_duration_seconds", seconds, &taken.lines);
-    const struct kap_write w = {
-        .db = t->c->db, .rp = t->c->rp, .precision = KAP_STR("n"), .body = kap_buf_str(&taken.lines), .is_scraped = true
-    };
-    if (kap_intake_write(s->opt.intake, &w, &n, &err) != KAP_OK)
+    const struct kap_write w = { .db = t->job->c->db,
+                                 .rp = t->job->c->rp,
+                                 .precision = KAP_STR("n"),
+                                 .body = kap_buf_str(&taken.lines),
+                                 .is_scraped = true };
+    if (t->is_own && kap_intake_write(s->opt.intake, &w, &n, &err) != KAP_OK)
         report_down(t, err.msg);
     kap_buf_done(&taken.lines);
+    set_health(t, t->is_own ? (up ? UP : DOWN) : (up ? OTHERS_UP : OTHERS_DOWN));
     end_request(s, t);
+    t->ended_ns = kap_clock_mono(&kap_clock_system);
+    kap_heap_push(&s->schedule, t);
 }
 
 static void take_answers(struct kap_scraper *s)
@@ -306,30 +473,48 @@ static void take_answers(struct kap_scraper *s)
     }
 }
 
+static void ask_due_targets(struct kap_scraper *s)
+{
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    for (struct target *t; (t = kap_heap_peek(&s->schedule)) && t->due_ns <= now_ns;) {
+        unschedule_target(s, t);
+        t->is_own = !kap_intake_has_members(s->opt.intake) || s->opt.is_first(s->opt.ctx, kap_str(t->url));
+        advance_target(t, now_ns);
+        if (t->is_own || needs_check(t))
+            ask(s, t);
+        else
+            set_health(t, UNKNOWN);
+        if (!t->request.easy)
+            kap_heap_push(&s->schedule, t);
+    }
+}
+
+static void await_events(struct kap_scraper *s)
+{
+    const struct target *next = kap_heap_peek(&s->schedule);
+    const int64_t wait_ns = next ? next->due_ns - kap_clock_mono(&kap_clock_system) : KAP_HOUR;
+    if (wait_ns > 0)
+        curl_multi_poll(s->multi, NULL, 0, (int)(KAP_MIN(wait_ns, KAP_HOUR) / KAP_MS) + 1, NULL);
+}
+
 static void *run(void *arg)
 {
     struct kap_scraper *s = arg;
     atomic_store(&s->changed, true);
     while (!atomic_load(&s->stopping)) {
-        const int64_t now_ns = kap_clock_wall(&kap_clock_system);
         int running;
         const bool changed = atomic_exchange(&s->changed, false);
         if (changed)
             configure(s);
         if (atomic_exchange(&s->found, false) || changed)
             refresh(s);
-        int64_t next_ns = now_ns + (s->targets ? LOOK_NS : KAP_HOUR);
-        for (struct target *t = s->targets; t; t = t->next) {
-            if (!t->request.easy && t->due_ns <= now_ns)
-                ask(s, t, now_ns);
-            if (!t->request.easy)
-                next_ns = KAP_MIN(next_ns, t->due_ns);
-        }
+        ask_due_targets(s);
         curl_multi_perform(s->multi, &running);
         take_answers(s);
-        curl_multi_poll(s->multi, NULL, 0, (int)((next_ns - now_ns) / KAP_MS) + 1, NULL);
+        await_events(s);
     }
-    free_targets(s, KAP_STEAL(s->targets));
+    s->refreshes++;
+    remove_stale(s);
     return NULL;
 }
 
@@ -347,6 +532,9 @@ enum kap_status kap_scraper_new(const struct kap_scraper_options *options, struc
 {
     struct kap_scraper *s = KAP_NEW(struct kap_scraper);
     s->opt = *options;
+    s->jobs = kap_map_new();
+    s->targets = kap_map_new();
+    kap_heap_init(&s->schedule, compare_due, set_place);
     s->multi = curl_multi_init();
     s->running = s->multi && kap_discoveries_new(other_targets, s, &s->discoveries, err) == KAP_OK &&
                  kap_thread_start(&s->thread, "scraper", run, s) == 0;
@@ -382,6 +570,9 @@ void kap_scraper_free(struct kap_scraper *s)
     kap_scraper_stop(s);
     kap_discoveries_free(s->discoveries);
     curl_multi_cleanup(s->multi);
+    kap_map_free(s->jobs);
+    kap_map_free(s->targets);
+    kap_heap_done(&s->schedule);
     kap_free(s);
 }
 

@@ -1,5 +1,6 @@
 /* Asks targets for their metrics, in Prometheus' text format, and writes them into the engine: [[scraper]] sections with the
- * targets that their discoverer finds (inputs/scraping/discovery.h). One thread asks all of them at the same time.
+ * targets that their discoverer finds (inputs/scraping/discovery.h). One thread asks all of them, spread over the interval, and
+ * waits for none.
  * Ownership: options are borrowed until freed. Threads: all functions from any thread but a worker. */
 #ifndef KAP_INPUTS_SCRAPING_SCRAPER_H
 #define KAP_INPUTS_SCRAPING_SCRAPER_H
