@@ -221,6 +221,8 @@ static void rpc_link(void *ctx, struct kap_str member, bool up, bool hard, const
     if (up)
         kap_cluster_follow_own_address(c, member);
     snprintf(link->refusal, sizeof link->refusal, "%s", why && kap_tls_is_refusal(why) ? why : "");
+    /* Further failed dials say nothing new about the member (base/liveness.c). */
+    c->life_dirty |= up || link->up || link->leaves || !link->is_reported || (hard && link->hard_failures < 2);
     link->leaves = link->leaves && up; /* what comes back stays */
     link->hard_failures = up ? 0 : link->hard_failures + hard;
     if (link->up && !up)
@@ -232,7 +234,6 @@ static void rpc_link(void *ctx, struct kap_str member, bool up, bool hard, const
     link->is_reported = is_unreachable;
     link->up = up;
     kap_catalog_link(c->catalog, member, up);
-    c->life_dirty = true;
     kap_cluster_touch(c);
 }
 
@@ -397,6 +398,35 @@ static void arm(struct kap_cluster *c)
     uv_timer_start(&c->timer, on_timer, (uint64_t)KAP_MAX(wait_ms, 0), 0);
 }
 
+static void show_clocks(struct kap_cluster *c)
+{
+    const struct kap_median_bounds bounds = kap_catalog_get_median_bounds(c->catalog);
+    kap_lock(&c->lock);
+    c->median_bounds = bounds;
+    kap_unlock(&c->lock);
+}
+
+static int64_t read_median_wall(void *cluster)
+{
+    struct kap_cluster *c = cluster;
+    kap_lock(&c->lock);
+    const struct kap_median_bounds bounds = c->median_bounds;
+    kap_unlock(&c->lock);
+    const int64_t wall_ns = kap_clock_wall(c->opts.clock);
+    return wall_ns + kap_median_find_offset(bounds, wall_ns - kap_clock_mono(c->opts.clock));
+}
+
+static int64_t read_mono(void *cluster)
+{
+    return kap_clock_mono(((const struct kap_cluster *)cluster)->opts.clock);
+}
+
+const struct kap_clock *kap_cluster_get_median_clock(struct kap_cluster *c)
+{
+    c->median_clock = (struct kap_clock){ read_median_wall, read_mono, c };
+    return &c->median_clock;
+}
+
 static void settle(void *arg)
 {
     struct kap_cluster *c = arg;
@@ -424,6 +454,7 @@ static void settle(void *arg)
         follow_links(c);
         kap_cluster_follow_gossip(c);
     }
+    show_clocks(c);
     if (!c->defined && (c->nlinks == 0 ? !c->joins : kap_catalog_agrees(c->catalog)))
         c->defined = c->life_dirty = true;
     if (c->life_dirty) {

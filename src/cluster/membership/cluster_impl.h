@@ -62,6 +62,7 @@ struct kap_cluster {
     struct kap_rpc_net *rpc;
     struct kap_gossip_net *gossip;
     uv_timer_t timer;
+    struct kap_clock median_clock;
     struct kap_buf gossip_address, rpc_address, api_address;
     struct kap_cluster_link links[KAP_MEMBERS_MAX];
     size_t nlinks;
@@ -91,6 +92,7 @@ struct kap_cluster {
     char why_waiting[1024];
     kap_uuid cluster_id;
     struct kap_placement placement;
+    struct kap_median_bounds median_bounds;
     struct kap_cluster_other others[KAP_MEMBERS_MAX];
     size_t nothers;
     kap_uuid alert_members[KAP_MEMBERS_MAX]; /* that accept alert events; the first one delivers them */

@@ -169,6 +169,16 @@ bool kap_catalog_agrees(const struct kap_catalog *c);
  * Ourselves: our own ID. 0 as well while nothing is known of it. */
 int64_t kap_catalog_clock_ahead(const struct kap_catalog *c, struct kap_str member);
 
+/* The median of the members' clocks is our own clock, kept between two clocks of other members. These are held as their leads over
+ * our monotonic clock, so they stay right when our wall clock is set. Zeros: no other clock is known. */
+struct kap_median_bounds {
+    bool has_low, has_high;
+    int64_t low_ns, high_ns;
+};
+struct kap_median_bounds kap_catalog_get_median_bounds(const struct kap_catalog *c);
+/* How far the median is ahead of our wall clock, whose lead is `own_ns`. Any thread. */
+int64_t kap_median_find_offset(struct kap_median_bounds bounds, int64_t own_ns);
+
 struct kap_catalog_stats {
     size_t entries, tombstones, unstored, peers_behind;
     uint64_t pushes, repairs, refused, bad_messages, collected;

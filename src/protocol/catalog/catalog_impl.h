@@ -52,11 +52,12 @@ struct peer {
     bool repairing;  /* a difference was seen */
     bool digest_due; /* send our digest when all is durable */
     int64_t sync_at, pause_ns;
-    uint64_t equal_seq; /* our count when its content was last seen equal to ours */
-    int64_t lags_at;    /* since when there is more, and it is linked and listed */
-    int64_t ahead_ns;   /* its clock, of ours, when it was heard last */
-    bool has_clock;
-    bool is_partial; /* see catalog_is_partial() */
+    uint64_t equal_seq;       /* our count when its content was last seen equal to ours */
+    int64_t lags_at;          /* since when there is more, and it is linked and listed */
+    int64_t ahead_ns;         /* its clock, of ours, when it was heard last */
+    int64_t lead_ns;          /* the same of our monotonic clock */
+    bool has_clock, has_lead; /* it was heard at all; on the present link */
+    bool is_partial;          /* see catalog_is_partial() */
 };
 
 struct kap_catalog {

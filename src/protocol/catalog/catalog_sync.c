@@ -73,6 +73,7 @@ void kap_catalog_link(struct kap_catalog *c, struct kap_str member, bool up)
         return;
     struct peer *p = peer_get(c, member);
     p->linked = up;
+    p->has_lead &= up;
     p->pause_ns = RETRY_NS;
     p->lags_at = catalog_now(c);
     if (up)
@@ -89,17 +90,44 @@ static int by_time(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+static int64_t read_own_lead(const struct kap_catalog *c)
+{
+    return kap_clock_wall(c->config.clock) - catalog_now(c);
+}
+
+/* When our clock is set, that of a member without a link is assumed to be set with it. */
+static int64_t find_lead(const struct kap_catalog *c, const struct peer *p)
+{
+    return p->has_lead ? p->lead_ns : p->ahead_ns + read_own_lead(c);
+}
+
+static struct kap_median_bounds find_bounds(const struct kap_catalog *c, bool only_linked)
+{
+    KAP_AUTO_FREE int64_t *v = KAP_ARRAY(int64_t, c->npeers + 1);
+    size_t n = 0;
+    for (size_t i = 0; i < c->npeers; i++)
+        if (c->peers[i]->listed && (only_linked ? c->peers[i]->has_lead : c->peers[i]->has_clock))
+            v[n++] = find_lead(c, c->peers[i]);
+    qsort(v, n, sizeof *v, by_time);
+    return (struct kap_median_bounds){ n > 1, n > 0, n > 1 ? v[n / 2 - 1] : 0, v[n / 2] };
+}
+
+struct kap_median_bounds kap_catalog_get_median_bounds(const struct kap_catalog *c)
+{
+    return find_bounds(c, true);
+}
+
+int64_t kap_median_find_offset(struct kap_median_bounds bounds, int64_t own_ns)
+{
+    if (bounds.has_low && own_ns < bounds.low_ns)
+        return bounds.low_ns - own_ns;
+    return bounds.has_high && own_ns > bounds.high_ns ? bounds.high_ns - own_ns : 0;
+}
+
 /* The middle one of all clocks that are known, as an offset to ours. */
 static int64_t middle_clock(const struct kap_catalog *c)
 {
-    int64_t *v = KAP_ARRAY(int64_t, c->npeers + 1);
-    size_t n = 1; /* ours: 0 */
-    for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->listed && c->peers[i]->has_clock)
-            v[n++] = c->peers[i]->ahead_ns;
-    qsort(v, n, sizeof *v, by_time);
-    const int64_t middle = v[(n - 1) / 2];
-    kap_free(v);
+    const int64_t middle = kap_median_find_offset(find_bounds(c, false), read_own_lead(c));
     return middle > -NO_MATTER_NS && middle < NO_MATTER_NS ? 0 : middle;
 }
 
@@ -111,7 +139,7 @@ int64_t catalog_wall(const struct kap_catalog *c)
 int64_t kap_catalog_clock_ahead(const struct kap_catalog *c, struct kap_str member)
 {
     const struct peer *p = kap_str_eq(member, c->config.self) ? NULL : peer_find(c, member);
-    const int64_t ahead = p && p->has_clock ? p->ahead_ns : 0;
+    const int64_t ahead = p ? find_lead(c, p) - read_own_lead(c) : 0;
     return p && !p->has_clock ? 0 : ahead - middle_clock(c);
 }
 
@@ -426,8 +454,9 @@ void kap_catalog_message(struct kap_catalog *c, struct kap_str member, struct ka
             kap__rpc__catalog_message__free_unpacked(m, NULL);
         return;
     }
-    p->has_clock = m->wall_ns != 0;
+    p->has_clock = p->has_lead = m->wall_ns != 0;
     p->ahead_ns = m->wall_ns - kap_clock_wall(c->config.clock);
+    p->lead_ns = m->wall_ns - catalog_now(c);
     if (catalog_hear_watermark(c, m->watermark) && c->is_new)
         peer_compare_at(p, catalog_now(c)); /* what it was sent before did not count */
     p->is_partial = m->is_partial;

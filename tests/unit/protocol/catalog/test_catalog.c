@@ -298,6 +298,33 @@ static void with_a_clock_off(int members, int64_t off_ns)
     rig_free(r);
 }
 
+static int64_t read_median_error(struct rig *r, int i, int64_t right_lead_ns)
+{
+    const int64_t off_ns = r->m[i].wall_off_ns;
+    return off_ns + kap_median_find_offset(kap_catalog_get_median_bounds(r->m[i].catalog), right_lead_ns + off_ns);
+}
+
+TEST(the_median_ignores_one_clock_that_is_set_and_follows_all)
+{
+    struct rig *r = rig_new(3, false);
+    rig_list_all(r);
+    rig_run(r, 20 * KAP_S);
+    const int64_t lead_ns = kap_catalog_get_median_bounds(r->m[0].catalog).low_ns;
+    for (int sign = -1; sign <= 1; sign += 2) {
+        r->m[0].wall_off_ns = sign * KAP_HOUR;
+        assert_int_equal(read_median_error(r, 0, lead_ns), 0); /* before any message */
+        rig_run(r, 20 * KAP_S);
+        for (int i = 0; i < 3; i++)
+            assert_int_equal(read_median_error(r, i, lead_ns), 0);
+    }
+    for (int i = 0; i < 3; i++)
+        r->m[i].wall_off_ns = -KAP_MINUTE;
+    rig_run(r, 11 * KAP_S);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(read_median_error(r, i, lead_ns), -KAP_MINUTE);
+    rig_free(r);
+}
+
 TEST(a_clock_that_is_off_changes_nothing)
 {
     for (int members = 2; members <= 3; members++) {
