@@ -202,7 +202,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(open_order(d, err));
     struct kap_batches_options batches = { .engine = d->engine,
                                            .influxdb = d->influxdb,
-                                           .clock = kap_engine_clock(d->engine),
+                                           .clock = kap_cluster_get_median_clock(d->cluster),
                                            .zone = &kap_tz_local,
                                            .run_once = run_once,
                                            .once_ctx = d->once,

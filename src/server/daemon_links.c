@@ -2,6 +2,7 @@
 #include "server/daemon_impl.h"
 #include "base/pool.h"
 #include "base/thread.h"
+#include "inputs/listeners/subscriptions.h"
 #include "net/influxdb/queues.h"
 #include <semaphore.h>
 
@@ -38,7 +39,9 @@ static void members_changed(void *ctx, const struct kap_member_life *members, si
     kap_alerts_members(d->alerts, members, n);
     kap_tasks_replace(d->tasks);
     kap_handover_members_changed(d->handover);
-    poke_inputs(d);
+    struct kap_inputs *in = atomic_load(&d->inputs);
+    if (in)
+        kap_subscriptions_poke(kap_inputs_subscriptions(in));
     kap_standby_service_members_changed(d->services.standby);
     kap_proxy_members_changed(d->proxy);
     kap_records_wake(d->records);
@@ -266,8 +269,9 @@ static enum kap_status source_start(void *ctx, const struct kap_task_copy *task,
                                     const struct kap_task_begin *from, struct kap_error *err)
 {
     const struct kap_daemon *d = ctx;
-    return kap_batches_start(d->batches, id, task->graph, task->dbrps, task->ndbrps, run_ns,
-                             (struct kap_batch_past){ from->queried_ns, from->is_restart, from->enabled_ns }, err);
+    return kap_batches_start(
+        d->batches, id, task->graph, task->dbrps, task->ndbrps, run_ns,
+        (struct kap_batch_past){ from->queried_ns, from->is_restart, from->enabled_ns, from->is_spread }, err);
 }
 
 static void source_stop(void *ctx, struct kap_str id)

@@ -25,9 +25,9 @@ struct kap_input_log *kap_daemon_input_log(const struct kap_config *config, cons
     return log;
 }
 
-static void note_tick(void *log, int64_t tick_ns, struct kap_str unanswered)
+static void note_tick(void *log, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered)
 {
-    kap_input_log_note_tick(log, tick_ns, unanswered);
+    kap_input_log_note_tick(log, time_ns, tick_ns, unanswered);
 }
 
 void kap_daemon_input_log_ticks(struct kap_input_log *log, struct kap_batches_options *ret)

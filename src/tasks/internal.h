@@ -25,7 +25,9 @@ struct kap_definition {
     struct kap_tick_vars vars;
     bool enabled;
     int64_t created_ns, modified_ns, last_enabled_ns; /* 0: never */
-    int64_t run_ns;          /* when it was started or reloaded last: the run of its events on every member */
+    int64_t run_ns; /* when it was started or reloaded last: the run of its events on every member */
+    bool
+        is_spread; /* The ticks of this run are shifted. A run that release 0.3.0 began keeps its ticks on all members. */
     bool reloading;          /* this run began with a reload, or the next one will: the state is kept */
     struct kap_str versions; /* packed: see versions.c. Of tasks only */
     /* See outlines.c. Both are set once, under the table's lock. */
@@ -144,6 +146,7 @@ struct kap_task_request {
 /* record.c */
 struct kap_definition *kap_definition_new(void);
 struct kap_definition *kap_definition_copy(const struct kap_definition *d);
+void kap_definition_begin_run(struct kap_definition *d, int64_t run_ns);
 struct kap_definition *kap_definition_ref(struct kap_definition *d);
 void kap_definition_unref(struct kap_definition *d); /* NULL is fine */
 void kap_definition_set_dbrps(struct kap_definition *d, const struct kap_dbrp *v, size_t n);

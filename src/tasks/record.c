@@ -20,6 +20,12 @@ struct kap_definition *kap_definition_new(void)
     return new_definition(kap_arena_new());
 }
 
+void kap_definition_begin_run(struct kap_definition *d, int64_t run_ns)
+{
+    d->run_ns = run_ns;
+    d->is_spread = d->type == KAP_TASK_BATCH;
+}
+
 struct kap_definition *kap_definition_ref(struct kap_definition *d)
 {
     d->refs++;
@@ -74,6 +80,7 @@ struct kap_definition *kap_definition_copy(const struct kap_definition *d)
     copy->modified_ns = d->modified_ns;
     copy->last_enabled_ns = d->last_enabled_ns;
     copy->run_ns = d->run_ns;
+    copy->is_spread = d->is_spread;
     copy->reloading = d->reloading;
     return copy;
 }
@@ -122,6 +129,8 @@ void kap_definition_encode(const struct kap_definition *d, struct kap_buf *out)
     };
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         kap_json_member_i64(&j, times[i].name, times[i].ns);
+    if (d->is_spread)
+        kap_json_member_bool(&j, "spread", true);
     if (d->reloading)
         kap_json_member_bool(&j, "reloading", true);
     if (d->versions.n)
@@ -164,6 +173,7 @@ enum kap_status kap_definition_decode(struct kap_str id, struct kap_str text, st
     d->modified_ns = kap_json_get_int(json, "modified");
     d->last_enabled_ns = kap_json_get_int(json, "last-enabled");
     d->run_ns = kap_json_get_int(json, "run");
+    d->is_spread = json_is_true(json_object_get(json, "spread"));
     d->reloading = json_is_true(json_object_get(json, "reloading"));
     const enum kap_status st = kap_tick_vars_from_json(json_object_get(json, "vars"), &d->vars, err);
     json_decref(json);

@@ -162,6 +162,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     /* The checkpoint may be newer than the server's record of queries, as when it has responses that other members have got. */
     if (s->from.is_restart && def->type == KAP_TASK_BATCH)
         s->from.queried_ns = kap_tasks_saved_position(t, def->id);
+    s->from.is_spread = def->is_spread;
     s->from.enabled_ns = def->reloading ? def->last_enabled_ns : 0;
     const struct kap_task_copy copy = { .graph = graph, .dbrps = def->dbrps, .ndbrps = def->ndbrps };
     const enum kap_status st = t->opt.source_start(t->opt.source_ctx, &copy, def->id, def->run_ns, &s->from, &s->err);

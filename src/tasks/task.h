@@ -145,6 +145,7 @@ struct kap_task_begin {
     int64_t held_ns;    /* the position in the input log after which it is held; 0: since a moment ago, or not at all */
     int64_t queried_ns; /* of a batch task: see struct kap_batch_past; 0: not known */
     int64_t enabled_ns; /* of a batch task that was reloaded: when it was enabled. The start sets it */
+    bool is_spread;     /* see struct kap_batch_past. The start sets it */
     bool has_moved;     /* it ran on a member that is gone */
     int64_t replica_ns; /* see struct kap_task_options */
     bool is_restart;    /* it ran in the previous process, and no other member has continued it */

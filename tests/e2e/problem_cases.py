@@ -227,6 +227,67 @@ def refuse_the_points_of_a_task(scene):
 # Queries and scrapes
 
 
+def open_peer(scene, response):
+    """An HTTP server that gives its attribute `response`."""
+    peer = Endpoint(lambda _: peer.response)
+    peer.response = response
+    scene.callback(peer.close)
+    return peer
+
+
+def start_scraper(scene, peers):
+    """Returns the file with its targets."""
+    file = scene.cluster.folder / 'targets.yml'
+    file.write_text(f'- targets: {[f"127.0.0.1:{peer.port}" for peer in peers]}')
+    for member in scene.members:
+        member.write_config(f'[[file-discovery]]\nenabled = true\nid = "all"\nfiles = ["{file}"]\n'
+                            '[[scraper]]\nenabled = true\nname = "nodes"\ndb = "d"\nrp = "r"\nscrape-interval = "1s"\n'
+                            'discoverer-service = "file-discovery"\ndiscoverer-id = "all"\n')
+    scene.start()
+    return file
+
+
+@case('StoreFails')
+def refuse_queries(scene):
+    store = open_peer(scene, 503)
+    scene.first.write_config(f'[[influxdb]]\nenabled = true\nname = "db"\nurls = ["{store.url}"]\ndisable-subscriptions = true\n')
+    scene.start()
+    for n in range(5):
+        scene.define(f't{n}', "batch|query('SELECT v FROM machine.autogen.m').cluster('db').period(1s).every(1s)")
+    yield {'store': 'InfluxDB db'}
+    assert not scene.list_problems('TaskFails')
+    assert scene.first.log.read_text().count('error executing query') == 1
+    store.response = 200, b'{"results":[{"statement_id":0}]}'
+
+
+@case('ScraperFails', members=3)
+def refuse_scrapes(scene):
+    """One target that answers ends the problem also on the members that do not scrape it."""
+    peers = [open_peer(scene, 503) for _ in range(8)]
+    start_scraper(scene, peers)
+    yield {'scraper': 'nodes'}
+    peers[0].response = 200, b'load 1\n'
+
+
+@case('ScraperLate')
+def starve_a_scraper(scene):
+    start_scraper(scene, [open_peer(scene, (200, b'load 1\n'))])
+    for _ in range(12):
+        scene.first.kill(signal.SIGSTOP)
+        time.sleep(2.5)
+        scene.first.kill(signal.SIGCONT)
+        time.sleep(1)
+    yield {'scraper': 'nodes'}
+
+
+@case('DiscoveryFails')
+def damage_the_file_of_targets(scene):
+    file = start_scraper(scene, [])
+    file.write_text('[{')
+    yield {'discovery': 'file-discovery/all'}
+    file.write_text('[]')
+
+
 # Requests of tasks, UDFs and sideloads
 
 

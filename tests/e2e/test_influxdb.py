@@ -412,7 +412,7 @@ class QueriesAndWrites(SharedServers):
         .every(100ms)
     |log()
 '''
-        define(member, 'hanging', query * 30)
+        define(member, 'hanging', query * 70)
         wait_for('a query hangs', asked.is_set)
         influx.write([f'm v=3 {int(time.time()) - 2}'])
         define(member, 'answered', query.replace("        .cluster('hanging')\n", '').replace('log()', "httpOut('last')"))

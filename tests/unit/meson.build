@@ -130,6 +130,7 @@ unit_tests = {
     'inputs/batch': [
         'batch',
         'source',
+        'store',
     ],
     'inputs/log': [
         'log',

@@ -17,7 +17,8 @@
 /* Without what differs between two servers that were given the same definition: its times and earlier versions. */
 static uint64_t hash_of(const struct kap_catalog_entry *e, bool with_status)
 {
-    static const char *const others[] = { "created", "modified", "last-enabled", "run", "reloading", "versions" };
+    static const char *const others[] = { "created",   "modified", "last-enabled", "run",
+                                          "reloading", "spread",   "versions" };
     if (e->kind == KAP_CATALOG_USER && e->id.n && e->id.p[0] == '_')
         return 0; /* tokens and sessions, under random names */
     json_t *json = json_loadb(e->blob.p ? e->blob.p : "", e->blob.n, JSON_DECODE_ANY, NULL);

@@ -1,11 +1,9 @@
 /* Live batch tasks: each query node of a running task is asked on its schedule, never on a worker; the answer's series enter
- * the task at the node as they arrive. One thread watches the schedule; there are as many more as queries were under way
- * at a time, so that one that InfluxDB is long about holds up no other.
+ * the task at the node as they arrive. Each store has its own share of threads (inputs/batch/store.h).
  *
- * Ticks that were missed (InfluxDB was slow, the server did not run) are made up for within the limits of
- * kap_batch_source_catch_up(), and the others are counted as errors. A query that fails is logged and counted as an
- * error of nothing else; the next tick asks again. The same ticks happen on every member that runs the task. Ownership:
- * options are borrowed until kap_batches_free(). Threads: all. */
+ * A query is repeated if its store is unavailable. Ticks that were missed (the store was slow, the server did not run) are made up
+ * for within the limits of kap_batch_source_catch_up(), and the others are counted as errors. The same ticks happen on every member
+ * that runs the task. Ownership: options are borrowed until kap_batches_free(). Threads: all. */
 #ifndef KAP_INPUTS_BATCH_BATCH_H
 #define KAP_INPUTS_BATCH_BATCH_H
 
@@ -16,8 +14,6 @@
 #include "net/influxdb/query.h"
 
 struct kap_batches;
-
-#define KAP_BATCH_THREADS 64 /* at most */
 
 struct kap_batches_options {
     struct kap_engine *engine;
@@ -30,8 +26,8 @@ struct kap_batches_options {
     /* The previous process has made its queries up to this tick, except for those that `unanswered` lists. 0: not known. */
     int64_t done_ns;
     struct kap_str unanswered; /* the ID of a task and a tick for each one, in the forms of base/data/binary.h */
-    void (*done)(void *ctx, int64_t tick_ns,
-                 struct kap_str unanswered); /* the same for the next process; may be NULL */
+    /* The same for the next process. `time_ns` dates the report by the engine's clock. May be NULL. */
+    void (*done)(void *ctx, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered);
     void *done_ctx;
     void (*store_events)(void *ctx); /* waits until the events so far are delivered or stored; may be NULL */
     /* Asks for a checkpoint of a task whose later results depend on its latest answer. Neither the input log nor a repeated query
@@ -48,6 +44,7 @@ struct kap_batch_past { /* zeros: the task begins with the next tick */
     bool is_restart;    /* it does not repeat the queries up to kap_batches_options.done_ns either */
     /* A task that was reloaded at `anchor_ns` makes up for earlier queries too, back to this time. 0: it was not reloaded. */
     int64_t enabled_ns;
+    bool is_spread; /* A hash of the ID shifts its ticks. */
 };
 
 /* Begins to ask for a task that the engine runs. Nothing happens for a stream task. Refused: a query from a

@@ -221,12 +221,36 @@ int64_t kap_batch_source_text(const struct kap_batch_source *s, int64_t tick_ns,
     return r.stop_ns;
 }
 
+int64_t kap_batch_source_get_interval(const struct kap_batch_source *s, int64_t tick_ns)
+{
+    int64_t next_ns;
+    if (!s->cron)
+        return s->every_ns;
+    return kap_cron_next(s->cron, s->zone, tick_ns, &next_ns) ? next_ns - tick_ns : 0;
+}
+
+int64_t kap_batch_source_get_free_interval(const struct kap_batch_source *s)
+{
+    return s->cron || s->align ? 0 : s->every_ns;
+}
+
+void kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_influxdb *db, struct kap_buf *out)
+{
+    const struct kap_str cluster = node->type == &kap_node_query
+                                       ? ((const struct kap_query *)node->config)->cluster
+                                       : ((const struct kap_query_flux *)node->config)->cluster;
+    kap_buf_adds(out, "InfluxDB ");
+    if (!kap_influxdb_name(db, cluster, out))
+        kap_buf_add(out, cluster);
+}
+
 enum kap_status kap_batch_source_ask(const struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
-                                     const _Atomic bool *cancel, struct kap_buf *copy, kap_result_fn fn, void *ctx,
+                                     struct kap_batch_request *request, kap_result_fn fn, void *ctx,
                                      struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const int64_t stop_ns = kap_batch_source_text(s, tick_ns, &text);
+    const int64_t interval_ns = kap_batch_source_get_interval(s, tick_ns);
     if (s->flux)
         return kap_influxdb_query_flux(db,
                                        &(struct kap_influxdb_flux){ .cluster = s->flux->cluster,
@@ -234,15 +258,19 @@ enum kap_status kap_batch_source_ask(const struct kap_batch_source *s, struct ka
                                                                     .org = s->flux->org,
                                                                     .org_id = s->flux->org_id,
                                                                     .now_ns = stop_ns,
-                                                                    .cancel = cancel,
-                                                                    .copy = copy },
+                                                                    .cancel = request->cancel,
+                                                                    .interval_ns = interval_ns,
+                                                                    .is_unavailable = &request->is_unavailable,
+                                                                    .copy = request->copy },
                                        fn, ctx, err);
     return kap_influxdb_query(db,
                               &(struct kap_influxdb_query){ .cluster = s->query->cluster,
                                                             .text = kap_buf_str(&text),
                                                             .by_name = s->query->group_by.by_name,
-                                                            .cancel = cancel,
-                                                            .copy = copy },
+                                                            .cancel = request->cancel,
+                                                            .interval_ns = interval_ns,
+                                                            .is_unavailable = &request->is_unavailable,
+                                                            .copy = request->copy },
                               fn, ctx, err);
 }
 

@@ -40,9 +40,21 @@ int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t due_
 int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anchor_ns, int64_t tick_ns);
 /* The text of a tick's query; returns where its range ends. */
 int64_t kap_batch_source_text(const struct kap_batch_source *s, int64_t tick_ns, struct kap_buf *out);
-/* Asks for a tick and waits; see kap_influxdb_query(). `copy` may be NULL. */
+/* The time from a tick to the next one; 0: there is none. */
+int64_t kap_batch_source_get_interval(const struct kap_batch_source *s, int64_t tick_ns);
+/* The time between ticks that are counted from the anchor; 0: align or cron fixes them. */
+int64_t kap_batch_source_get_free_interval(const struct kap_batch_source *s);
+/* Appends the kind and the name of the store that a query node would ask now: "InfluxDB main". */
+void kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_influxdb *db, struct kap_buf *out);
+
+struct kap_batch_request {
+    const _Atomic bool *cancel;
+    struct kap_buf *copy; /* gets the text of the answer; may be NULL */
+    bool is_unavailable;  /* a result: the store has failed, and may answer the same query later */
+};
+/* Asks for a tick and waits; see kap_influxdb_query(). */
 enum kap_status kap_batch_source_ask(const struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
-                                     const _Atomic bool *cancel, struct kap_buf *copy, kap_result_fn fn, void *ctx,
+                                     struct kap_batch_request *request, kap_result_fn fn, void *ctx,
                                      struct kap_error *err);
 /* Reads the copy of an answer that another replica has asked for. */
 enum kap_status kap_batch_source_read(const struct kap_batch_source *s, struct kap_str answer, kap_result_fn fn,

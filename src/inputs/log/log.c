@@ -232,14 +232,14 @@ void kap_input_log_skip_replay(struct kap_input_log *log)
     kap_input_log_note_stop(log);
 }
 
-void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns, struct kap_str unanswered)
+void kap_input_log_note_tick(struct kap_input_log *log, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered)
 {
     char body[KAP_U64_BYTES];
     const struct kap_str tick = kap_strn(body, (size_t)(kap_put_i64(body, tick_ns) - body));
     kap_lock(&log->lock);
     log->stats.tick_ns = tick_ns;
-    /* Members compare the times of their latest entries. The tick is on the cluster's clock, as positions are. */
-    const int64_t time_ns = KAP_MAX(tick_ns, log->stats.last_ns);
+    /* Members compare the times of their latest entries. */
+    time_ns = KAP_MAX(time_ns, log->stats.last_ns);
     continue_segment(log, time_ns);
     put_entry(log, KAP_ENTRY_TICK, time_ns, tick, unanswered);
     unlock_and_wake(log);

@@ -43,8 +43,9 @@ void kap_input_log_leave_out(struct kap_input_log *log, size_t points); /* that 
 void kap_input_log_note_stop(struct kap_input_log *log);
 /* Before any input arrives: no task is to replay the entries so far. */
 void kap_input_log_skip_replay(struct kap_input_log *log);
-/* Records that batch tasks have made their queries up to this time, except for some: see struct kap_batches_options. */
-void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns, struct kap_str unanswered);
+/* Records that batch tasks have made their queries up to this tick, except for some: see struct kap_batches_options.
+ * `time_ns` is on the clock of the positions. */
+void kap_input_log_note_tick(struct kap_input_log *log, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered);
 struct kap_str
 kap_input_log_unanswered(const struct kap_input_log *log); /* as the previous process has recorded them last */
 /* The next two are short, so the control loop may call them. The first one promises that the log is given the responses to the

@@ -39,7 +39,7 @@ struct kap_influxdb_cluster {
     struct kap_str ssl_ca, ssl_cert, ssl_key;
     bool insecure_skip_verify;
     bool gzip;          /* writes are packed */
-    int64_t timeout_ns; /* of one request; 0: 30 s to write, no limit to query */
+    int64_t timeout_ns; /* of one request; 0: 30 s to write, and see query.h */
     struct kap_influxdb_keeping keeping;
 };
 
@@ -47,7 +47,7 @@ struct kap_influxdb *kap_influxdb_new(const struct kap_influxdb_cluster *cluster
 void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n);
 /* For the process of a backtest: queries that write or send data are refused. Called before the first query. */
 void kap_influxdb_only_read(struct kap_influxdb *db);
-/* A query fails when nothing has arrived for this time, unless its cluster has a timeout. Called before the first query. */
+/* Replaces the time of silence after which a query fails (query.h). Called before the first query. */
 void kap_influxdb_limit_silence(struct kap_influxdb *db, int64_t ns);
 /* Commands and pings under way, and later ones, fail at once: before an end that must not wait for a network. */
 void kap_influxdb_cancel(struct kap_influxdb *db);

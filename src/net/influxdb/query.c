@@ -13,6 +13,10 @@
 #include "net/influxdb/read_only.h"
 
 #define REFUSAL_BYTES 4096
+#define KEEP_ALIVE_S 2L /* finds a dead connection while the answer is awaited */
+#define SILENCE_MIN_NS KAP_MINUTE
+#define SILENCE_MAX_NS (24 * KAP_HOUR)
+enum { SILENCES_IN_ALL = 5 }; /* ends a response that trickles */
 
 /* Who reads an answer: InfluxQL's or Flux's. */
 struct reader {
@@ -30,7 +34,10 @@ struct reading {
     struct kap_buf *copy; /* NULL: none */
     long status;
     bool began, stopped;
-    long silence_s; /* after which the query fails; 0: never */
+    bool is_broken; /* the transfer has failed */
+    bool *is_unavailable;
+    int64_t interval_ns;
+    long silence_s, total_ms; /* after which the query fails; 0: never */
     struct kap_error *err;
     enum kap_status outcome;
     struct kap_buf refusal; /* what a status other than 200 came with */
@@ -55,6 +62,16 @@ static size_t take_answer(char *p, size_t size, size_t n, void *ctx)
     return r->stopped ? 0 : size * n;
 }
 
+/* libcurl has one code for all time limits. */
+static bool was_silent(const struct reading *r, CURLcode code)
+{
+    curl_off_t took_us = 0;
+    curl_easy_getinfo(r->handle, CURLINFO_TOTAL_TIME_T, &took_us);
+    const curl_off_t took_s = took_us / 1000000 + 1;
+    return code == CURLE_OPERATION_TIMEDOUT && r->silence_s && took_s >= r->silence_s &&
+           (!r->total_ms || took_s < r->total_ms / 1000);
+}
+
 static void ask(const struct kap_influxdb_settings *s, const char *url, const char *path, struct reading *r)
 {
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
@@ -72,8 +89,13 @@ static void ask(const struct kap_influxdb_settings *s, const char *url, const ch
     curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->body.n);
     curl_easy_setopt(h, CURLOPT_POSTFIELDS, r->body.n ? r->body.p : "");
     curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
-    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(s->timeout_ns / 1000000));
+    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, r->total_ms);
     curl_easy_setopt(h, CURLOPT_TCP_KEEPALIVE, 1L);
+    if (r->interval_ns) { /* A scheduled query can be repeated, also by another member. */
+        kap_http_limit_silence(h);
+        curl_easy_setopt(h, CURLOPT_TCP_KEEPIDLE, KEEP_ALIVE_S);
+        curl_easy_setopt(h, CURLOPT_TCP_KEEPINTVL, KEEP_ALIVE_S);
+    }
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->why);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, take_answer);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
@@ -81,10 +103,11 @@ static void ask(const struct kap_influxdb_settings *s, const char *url, const ch
     curl_easy_setopt(h, CURLOPT_LOW_SPEED_TIME, r->silence_s);
     const CURLcode code = kap_http_perform(h, r->cancel);
     curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &r->status);
-    if (code == CURLE_OPERATION_TIMEDOUT && r->silence_s) {
+    r->is_broken = code != CURLE_OK && !r->stopped;
+    if (was_silent(r, code)) {
         r->outcome = kap_fail(r->err, KAP_ETIMEOUT, "no response for %ld s", r->silence_s);
-    } else if (code != CURLE_OK && !r->stopped) {
-        r->outcome = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ? KAP_ETIMEOUT : KAP_EIO;
+    } else if (r->is_broken) {
+        r->outcome = r->began ? KAP_EIO : KAP_ETIMEOUT;
         (void)kap_fail(r->err, KAP_EIO, "%s", kap_blocked_problem(code, r->why));
     }
     curl_slist_free_all(headers);
@@ -119,6 +142,17 @@ static enum kap_status ask_any(struct kap_influxdb_settings *s, const char *path
     return r->outcome == KAP_OK ? r->reader.end(r->reader.ctx, r->err) : r->outcome;
 }
 
+static void set_time_limits(const struct kap_influxdb *db, const struct kap_influxdb_settings *s, struct reading *r)
+{
+    const int64_t silence_ns = KAP_MIN(KAP_MAX(r->interval_ns, SILENCE_MIN_NS), SILENCE_MAX_NS);
+    if (s->timeout_ns) {
+        r->total_ms = (long)(s->timeout_ns / KAP_MS);
+        return;
+    }
+    r->silence_s = (long)((db->silence_ns ? db->silence_ns : silence_ns) / KAP_S);
+    r->total_ms = r->interval_ns ? (long)(SILENCES_IN_ALL * silence_ns / KAP_MS) : 0;
+}
+
 static enum kap_status run(struct kap_influxdb *db, struct kap_str cluster, const char *path, struct reading *r,
                            struct kap_error *err)
 {
@@ -127,10 +161,13 @@ static enum kap_status run(struct kap_influxdb *db, struct kap_str cluster, cons
     if (!s)
         return KAP_ENOTFOUND;
     r->err = err ? err : &local;
-    r->silence_s = s->timeout_ns ? 0 : (long)(db->silence_ns / KAP_S);
+    set_time_limits(db, s, r);
     r->handle = kap_influxdb_take_handle(db);
     const enum kap_status st = r->handle ? ask_any(s, path, r)
                                          : kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
+    if (r->is_unavailable)
+        *r->is_unavailable = r->is_broken || r->status == 401 || r->status == 408 ||
+                             kap_influxdb_worth_repeating(r->status);
     kap_influxdb_give_handle(db, r->handle);
     kap_buf_done(&r->refusal);
     kap_influxdb_settings_unref(s);
@@ -194,6 +231,8 @@ static enum kap_status ask_influxql(struct kap_influxdb *db, const struct kap_in
     struct reading r = { .reader = { result, feed_result, end_result },
                          .cancel = q->cancel,
                          .copy = q->copy,
+                         .interval_ns = q->interval_ns,
+                         .is_unavailable = q->is_unavailable,
                          .accept = types == TYPES_PACKED ? "Accept: application/x-msgpack" : NULL };
     const enum kap_status st = run(db, q->cluster, path.p, &r, err);
     *ret = (struct response){ r.status, kap_result_lacks_keys(result) };
@@ -297,6 +336,8 @@ enum kap_status kap_influxdb_query_flux(struct kap_influxdb *db, const struct ka
     struct reading r = { .reader = { flux, feed_flux, end_flux },
                          .cancel = q->cancel,
                          .copy = q->copy,
+                         .interval_ns = q->interval_ns,
+                         .is_unavailable = q->is_unavailable,
                          .body = kap_buf_str(&body),
                          .content_type = "Content-Type: application/json" };
     const enum kap_status st = run(db, q->cluster, path.p, &r, err);

@@ -27,6 +27,10 @@ struct kap_influxdb_query {
     bool has_schema;            /* the caller corrects types, so what any JSON writes as an integer stays one */
     const _Atomic bool *cancel; /* ends the query when it becomes true; NULL: nothing does */
     struct kap_buf *copy;       /* gets the text of the answer, without keep_types; may be NULL */
+    /* Of a scheduled query; else 0. Without a `timeout` a query fails after a minute of silence, or after this time if it is longer.
+     * A scheduled one also fails when it has taken five times as long in all. */
+    int64_t interval_ns;
+    bool *is_unavailable; /* gets whether the connection, the server or the login has failed; may be NULL */
 };
 
 /* Waits for the answer. KAP_ENOTFOUND: "no such InfluxDB config NAME". Other texts are InfluxDB's own. Series
@@ -46,6 +50,8 @@ struct kap_influxdb_flux {
     int64_t now_ns;             /* what the query calls now() */
     const _Atomic bool *cancel;
     struct kap_buf *copy;
+    int64_t interval_ns;
+    bool *is_unavailable;
 };
 /* Waits. Each table is a block, grouped by its tags; those without a time column have none. */
 enum kap_status kap_influxdb_query_flux(struct kap_influxdb *db, const struct kap_influxdb_flux *q, kap_result_fn fn,

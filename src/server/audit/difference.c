@@ -26,8 +26,8 @@ static struct pair member_of(const struct pair *p, const char *key)
 /* What the server keeps beside a definition. */
 static bool is_bookkeeping(const char *key)
 {
-    static const char *const names[] = { "id",  "created",   "modified", "last-enabled",
-                                         "run", "reloading", "create",   "versions" };
+    static const char *const names[] = { "id",        "created", "modified", "last-enabled", "run",
+                                         "reloading", "spread",  "create",   "versions" };
     for (size_t i = 0; i < KAP_COUNT(names); i++)
         if (strcmp(key, names[i]) == 0)
             return true;

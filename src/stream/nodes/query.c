@@ -193,8 +193,8 @@ static const struct kap_prop props[] = {
                 "latest minute. All others "
                 "are counted as errors."),
     KAP_PROP_AT(FLAG, struct kap_query, align, "align", NULL,
-                "Queries at multiples of every, so that the time range ends there, instead of counting from the start "
-                "of the task."),
+                "Queries at multiples of every, so that the time range ends there. Otherwise a hash of the task's ID "
+                "spreads the queries of tasks, so the first one comes up to five minutes before every has passed."),
     KAP_PROP_AT(FLAG, struct kap_query, align_group, "alignGroup", NULL,
                 "Aligns the buckets of GROUP BY time() with the start of the time range, instead of with multiples of "
                 "their length."),

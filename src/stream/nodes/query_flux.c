@@ -34,7 +34,7 @@ static const struct kap_prop props[] = {
                 "latest minute. All others "
                 "are counted as errors."),
     KAP_PROP_AT(FLAG, struct kap_query_flux, align, "align", NULL,
-                "Queries at multiples of every, instead of counting from the start of the task."),
+                "Queries at multiples of every. Otherwise they are spread like those of query."),
     KAP_PROP_AT(STRING, struct kap_query_flux, cron, "cron", NULL,
                 "The times of queries in cron's format, in local time. Exclusive with every. */5 * * * * is every five "
                 "minutes. A sixth field is the year; with seven fields the first one is the second. "

@@ -172,7 +172,8 @@ static enum kap_status ask(struct asking *a, const struct asker *k, struct kap_e
     write_question(k, &a->question);
     a->asked += a->feed->counts;
     drop_blocks(a);
-    if (kap_batch_source_ask(k->source, b->influxdb, k->next_ns, b->cancel, NULL, keep_block, a, err) != KAP_OK)
+    struct kap_batch_request request = { .cancel = b->cancel };
+    if (kap_batch_source_ask(k->source, b->influxdb, k->next_ns, &request, keep_block, a, err) != KAP_OK)
         return blame(a, k, err);
     uint64_t points = 0;
     for (size_t i = 0; i < a->nblocks; i++) {

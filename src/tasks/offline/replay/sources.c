@@ -199,7 +199,8 @@ static enum kap_status ask_tick(struct kap_job *job, const struct ticks *t, stru
 {
     struct handing h = { .sink = sink, .query = (size_t)(k - t->v), .source = k->source, .tick_ns = k->next_ns };
     advance(t, k, k->next_ns);
-    return kap_batch_source_ask(k->source, job->owner->opt.influxdb, h.tick_ns, &job->cancel, NULL, hand_on, &h, err);
+    struct kap_batch_request request = { .cancel = &job->cancel };
+    return kap_batch_source_ask(k->source, job->owner->opt.influxdb, h.tick_ns, &request, hand_on, &h, err);
 }
 
 static enum kap_status run_ticks(struct kap_job *job, struct ticks *t, bool by_time, const struct kap_batch_sink *sink,

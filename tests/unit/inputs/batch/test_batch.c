@@ -4,6 +4,7 @@
 #include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 #include "stream/engine/held_input.h"
 #include "stream/engine/ordered.h"
@@ -49,9 +50,11 @@ static int64_t at(const char *time)
 
 static _Atomic bool has_begun;               /* a query */
 static _Atomic enum kap_status taken_midway; /* the state, after the rows of the latest query and before its end */
+static char latest_name[128];                /* under which the replicas share the answer */
 
 static enum kap_once_end run_here(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret)
 {
+    snprintf(latest_name, sizeof latest_name, "%.*s", KAP_STR_ARG(work->name));
     has_begun = true;
     (void)work->run(work->ctx, NULL);
     KAP_AUTO_BUF struct kap_buf state = { 0 };
@@ -322,20 +325,20 @@ TEST(a_duration_among_the_dimensions_is_the_length_of_the_buckets)
 TEST(a_failed_query_is_counted_and_the_next_tick_asks_again)
 {
     const struct server_answer answers[] = {
-        { .status = 200, .body = ROW ROW, .cut = 30 },
         { .status = 200, .body = "no JSON" },
-        { .status = 401, .body = "{\"error\":\"authorization failed\"}" },
-        { .status = 0 },
+        { .status = 403, .body = "{\"error\":\"not authorized\"}" },
+        { .status = 400, .body = "{\"error\":\"error parsing query\"}" },
         { .status = 200, .body = ROW },
     };
     atomic_store(&now_ns, at("2020-01-01T00:00:00Z"));
     open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s)", answers, KAP_COUNT(answers));
-    for (uint64_t i = 1; i <= 5; i++) {
+    for (uint64_t i = 1; i <= 4; i++) {
         atomic_fetch_add(&now_ns, INT64_C(10000000000));
         (void)wait_for(i);
     }
-    assert_int_equal(wait_for(5).failures, 4);
-    assert_int_equal(points(), 1); /* a series that is cut is no batch */
+    assert_int_equal(wait_for(4).failures, 3);
+    assert_int_equal(points(), 1);
+    asked(3, "00:00:40");
     close_all();
 }
 
@@ -357,6 +360,91 @@ TEST(a_query_that_finds_nobody_is_asked_again)
     asked(2, "00:00:10");
     asked(3, "00:00:20");
     close_all();
+}
+
+static void await_store_problem(bool is_open)
+{
+    for (int i = 0; kap_problem_is_open(KAP_PROBLEM_STORE_FAILS, KAP_STR("InfluxDB one")) != is_open; i++) {
+        assert_true(i < 3000);
+        kap_sleep(10 * KAP_MS);
+    }
+}
+
+TEST(each_failure_of_the_store_before_the_first_row_is_repeated_and_is_its_problem)
+{
+    const struct server_answer answers[] = {
+        { .status = 0 },
+        { .status = 500, .body = "" },
+        { .status = 401, .body = "{\"error\":\"authorization failed\"}" },
+        { .status = 200, .body = ROW ROW, .cut = 30 },
+        { .status = 200, .body = ROW },
+    };
+    kap_problems_reset(&kap_clock_system);
+    atomic_store(&now_ns, at("2020-01-01T00:59:50Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(1h).every(1h).align()", answers, KAP_COUNT(answers));
+    for (size_t i = 0; i < KAP_COUNT(answers); i++) {
+        atomic_fetch_add(&now_ns, 10 * KAP_S);
+        (void)wait_for(i + 1);
+        asked(i, "01:00:00");
+    }
+    await_store_problem(true);
+    atomic_fetch_add(&now_ns, KAP_S);
+    await_store_problem(false);
+    assert_int_equal(points(), 1); /* a series that is cut is no batch */
+    close_all();
+}
+
+TEST(a_store_that_is_two_intervals_behind_is_a_problem_until_its_task_stops)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    kap_problems_reset(&kap_clock_system);
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    pthread_mutex_lock(&t.server.lock); /* The server does not respond meanwhile. */
+    atomic_store(&now_ns, at("2020-01-01T00:00:30Z"));
+    await_store_problem(true);
+    kap_batches_stop(t.batches, KAP_STR("t"));
+    await_store_problem(false);
+    pthread_mutex_unlock(&t.server.lock);
+    close_all();
+}
+
+/* The instants are fixed, as members of different releases must agree on them. */
+TEST(a_replica_that_starts_later_has_the_same_shifted_ticks)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    const struct kap_dbrp dbrp = { KAP_STR("d"), KAP_STR("r") };
+    struct kap_error err;
+    atomic_store(&now_ns, at("2020-01-01T00:00:49Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(50s).every(50s)", &ok, 1);
+    kap_batches_stop(t.batches, KAP_STR("t"));
+    OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, at("2020-01-01T00:00:00Z"),
+                         (struct kap_batch_past){ .is_spread = true }, &err),
+       &err);
+    (void)wait_for(1);
+    asked(0, "00:00:17");
+    close_all();
+}
+
+TEST(the_clock_of_a_cluster_stays_back_and_ticks_are_asked_for_anew)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    char first_name[sizeof latest_name];
+    atomic_store(&now_ns, at("2020-01-01T00:00:53Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(1m).every(1m).align()", &ok, 1);
+    kap_engine_begin_order(t.engine, no_tick, NULL);
+    atomic_store(&now_ns, at("2020-01-01T00:01:00Z"));
+    (void)wait_for(1);
+    memcpy(first_name, latest_name, sizeof first_name);
+    for (int i = 0; kap_batches_stats(t.batches).queries == 1; i++) { /* The schedule reads the clock once a second. */
+        assert_true(i < 20);
+        atomic_store(&now_ns, at(i % 2 ? "2020-01-01T00:01:00Z" : "2020-01-01T00:00:30Z"));
+        atomic_fetch_add(&set_back_ns, 50 * KAP_S);
+        kap_sleep(1200 * KAP_MS);
+    }
+    asked(1, "00:01:00");
+    close_all();
+    assert_string_not_equal(first_name, latest_name);
 }
 
 TEST(flux_is_asked_on_the_same_schedule)

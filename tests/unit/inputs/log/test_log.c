@@ -310,8 +310,8 @@ TEST_WITH(has_the_latest_tick_with_its_unanswered_queries, begin, drop_test_dir)
     struct kap_segment_reader s;
     struct kap_log_summary summary = { 0 };
     open_log(&w, 1 << 30, 0);
-    kap_input_log_note_tick(w.log, now_ns, KAP_STR("first"));
-    kap_input_log_note_tick(w.log, now_ns, KAP_STR("last"));
+    kap_input_log_note_tick(w.log, now_ns, now_ns, KAP_STR("first"));
+    kap_input_log_note_tick(w.log, now_ns, now_ns, KAP_STR("last"));
     close_log(&w);
     open_log(&w, 1 << 30, 0);
     assert_int_equal(kap_input_log_stats(w.log).tick_ns, now_ns);
@@ -347,7 +347,8 @@ TEST_WITH(knows_its_latest_gap_after_a_start, begin, drop_test_dir)
     add(&w, "m v=3 3");
     assert_int_equal(resumed(&w), gap_ns);
     kap_input_log_leave_out(w.log, 1);
-    kap_input_log_note_tick(w.log, now_ns += KAP_S, KAP_STR(""));
+    now_ns += KAP_S;
+    kap_input_log_note_tick(w.log, now_ns, now_ns, KAP_STR(""));
     assert_int_equal(resumed(&w), INT64_MAX);
     close_log(&w);
 }

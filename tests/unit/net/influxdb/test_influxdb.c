@@ -238,7 +238,7 @@ TEST(a_timeout_ends_a_query)
     struct kap_influxdb *db = OPEN(.urls = &url, .nurls = 1, .timeout_ns = 100 * INT64_C(1000000));
     struct kap_error err;
     size_t points;
-    assert_int_equal(query(db, &points, &err), KAP_EIO);
+    assert_int_equal(query(db, &points, &err), KAP_ETIMEOUT);
     has(err.msg, "timed out");
     kap_influxdb_free(db);
     server_stop(&s);

@@ -1,0 +1,186 @@
+/* One query of a live batch task: it is sent, or its answer is taken from another replica, and the rows enter the task. */
+#include "inputs/batch/impl.h"
+
+#include "base/gotime.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/problems.h"
+#include "stream/runtime/run.h"
+
+#define QUERY_NS KAP_MINUTE /* when an answer takes longer, another replica asks as well */
+
+struct delivery {
+    struct batch_query *query;
+    struct asker *asker;
+    int64_t tick_ns;
+    struct kap_block *block;
+    int64_t queried_ns; /* of the task, after this answer */
+    bool has_begun;     /* the task has had a part of it */
+};
+
+static struct kap_node *find_node(struct kap_shard *s, const struct asker *a)
+{
+    return kap_shard_node(s, kap_batch_source_node(a->source)->name);
+}
+
+static void deliver(struct kap_shard *s, void *ctx)
+{
+    struct delivery *d = ctx;
+    struct kap_node *node = find_node(s, d->asker);
+    s->answers += !d->has_begun;
+    d->has_begun = true;
+    kap_node_count(node, KAP_QUERY_BATCHES, 1);
+    kap_node_count(node, KAP_QUERY_POINTS, (int64_t)d->block->n);
+    s->tick_ns = d->tick_ns;
+    kap_shard_block(s, node, d->block);
+    s->tick_ns = 0;
+}
+
+static enum kap_status take_block(void *ctx, struct kap_block *block, struct kap_error *err)
+{
+    struct delivery *d = ctx;
+    const struct asker *a = d->asker;
+    enum kap_status st = KAP_OK;
+    kap_batch_source_stamp(a->source, d->tick_ns, block);
+    d->block = block;
+    if (atomic_load(&a->stopped))
+        st = kap_fail(err, KAP_ESTATE, "the task is being stopped");
+    else
+        st = kap_engine_with_task(a->owner->opt.engine, kap_str(a->task), deliver, d, err);
+    kap_block_free(block);
+    return st;
+}
+
+/* The task may have failed and started again since the first part. */
+static void end_answer(struct kap_shard *s, const struct delivery *d)
+{
+    s->answers -= d->has_begun && s->answers > 0;
+}
+
+/* An error of the node is counted, and seen by explain and trace. One that the store has caused is not logged for each task. */
+static void report_failure(struct kap_shard *s, void *ctx)
+{
+    const struct delivery *d = ctx;
+    const bool was_silent = s->silent, blames_store = d->query->outcome == KAP_STORE_FAILED && !d->query->is_blamed;
+    end_answer(s, d);
+    s->silent |= blames_store;
+    kap_node_error(find_node(s, d->asker), NULL, "error executing query: %s", d->query->err.msg);
+    s->silent = was_silent;
+}
+
+static void report_gap(struct kap_shard *s, void *ctx)
+{
+    const struct batch_query *q = ctx;
+    const bool was_silent = s->silent;
+    KAP_AUTO_BUF struct kap_buf until = { 0 };
+    kap_time_rfc3339nano(&until, q->tick_ns);
+    s->silent |= kap_problem_is_open(KAP_PROBLEM_STORE_FAILS, kap_str(q->asker->store->name));
+    kap_node_error(find_node(s, q->asker), NULL,
+                   "%llu queries until %.*s were left out: the answers before took too long, or the server did not run",
+                   (unsigned long long)q->left_out, KAP_STR_ARG(kap_buf_str(&until)));
+    s->silent = was_silent;
+}
+
+static void report_query(const struct asker *a, int64_t tick_ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (!kap_log_enabled(KAP_LOG_DEBUG))
+        return;
+    (void)kap_batch_source_text(a->source, tick_ns, &text);
+    kap_log(KAP_LOG_DEBUG, "batch", "starting next batch query", kap_kv_s("task", a->task),
+            kap_kv_s("node", kap_batch_source_node(a->source)->name), kap_kv_n("query", kap_buf_str(&text)));
+}
+
+/* Points that are not in this answer will not come later. */
+static void report_progress(struct kap_shard *s, void *ctx)
+{
+    const struct delivery *d = ctx;
+    const struct asker *a = d->asker;
+    const struct kap_progress p = { .time_ns = kap_batch_source_progress(a->source, a->anchor_ns, d->tick_ns) };
+    struct kap_node *node = find_node(s, a);
+    s->tick_ns = d->tick_ns;
+    kap_shard_answered(s, node, kap_batch_source_time(a->source, d->tick_ns));
+    kap_shard_progress(s, node, &p);
+    s->tick_ns = 0;
+    s->queried_ns = KAP_MAX(s->queried_ns, d->queried_ns);
+    end_answer(s, d);
+}
+
+/* A query whose first rows are in the task cannot be repeated. */
+static bool ask_store(void *ctx, struct kap_once_result *ret)
+{
+    struct delivery *d = ctx;
+    struct batch_query *q = d->query;
+    struct asker *a = d->asker;
+    struct kap_batch_request request = { .cancel = &a->stopped, .copy = ret ? &ret->data : NULL };
+    report_query(a, q->tick_ns);
+    q->status = kap_batch_source_ask(a->source, a->owner->opt.influxdb, q->tick_ns, &request, take_block, d, &q->err);
+    q->outcome = request.is_unavailable && !d->has_begun ? KAP_STORE_FAILED : KAP_STORE_ANSWERED;
+    return q->status == KAP_OK;
+}
+
+/* Asks, unless another replica of the task has done it: then its answer is read. */
+static void ask_once(struct delivery *d)
+{
+    struct batch_query *q = d->query;
+    struct asker *a = d->asker;
+    const struct kap_batches_options *opt = &a->owner->opt;
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    struct kap_once_result result = { 0 };
+    kap_buf_addf(&name, "%s %lld %lld", kap_batch_source_node(a->source)->name, (long long)a->run_ns,
+                 (long long)q->tick_ns);
+    if (q->tick_ns < a->repeats_until_ns) /* The members still have the answer from before the clock was set back. */
+        kap_buf_addf(&name, " %u", a->set_backs);
+    const struct kap_once_work work = { .task = kap_str(a->task),
+                                        .name = kap_buf_str(&name),
+                                        .most_ns = QUERY_NS,
+                                        .cancel = &a->stopped,
+                                        .run = ask_store,
+                                        .ctx = d,
+                                        .yields = a->yields };
+    const enum kap_once_end end = opt->run_once ? opt->run_once(opt->once_ctx, &work, &result)
+                                                : (ask_store(d, NULL), KAP_ONCE_RAN);
+    if (end == KAP_ONCE_KNOWN) {
+        q->status = kap_batch_source_read(a->source, kap_buf_str(&result.data), take_block, d, &q->err);
+        q->outcome = KAP_STORE_ANSWERED_ELSEWHERE;
+    }
+    if (end == KAP_ONCE_CANCELLED || (q->status != KAP_OK && atomic_load(&a->stopped))) {
+        q->status = kap_fail(&q->err, KAP_ESTATE, "the task is being stopped");
+        q->outcome = KAP_STORE_CANCELLED;
+    }
+    kap_buf_done(&result.data);
+}
+
+/* The time before the first tick that a node of the task has not asked for. */
+static int64_t queried_after(struct asker *a, int64_t tick_ns)
+{
+    int64_t next_ns = INT64_MAX;
+    kap_lock(&a->owner->lock);
+    if (!kap_batch_source_due(a->source, a->anchor_ns, tick_ns, &next_ns))
+        next_ns = tick_ns + 1;
+    for (const struct asker *other = a->first; other; other = other->next)
+        if (other != a)
+            next_ns = KAP_MIN(next_ns, other->tick_ns);
+    kap_unlock(&a->owner->lock);
+    return next_ns - 1;
+}
+
+void batch_make_query(struct batch_query *q)
+{
+    struct asker *a = q->asker;
+    const struct kap_batches_options *opt = &a->owner->opt;
+    const struct kap_str task = kap_str(a->task);
+    struct delivery d = { .query = q, .asker = a, .tick_ns = q->tick_ns };
+    if (q->left_out)
+        (void)kap_engine_with_task(opt->engine, task, report_gap, q, NULL);
+    ask_once(&d);
+    if (q->status != KAP_OK) {
+        if (!atomic_load(&a->stopped))
+            (void)kap_engine_with_task(opt->engine, task, report_failure, &d, NULL);
+        return;
+    }
+    d.queried_ns = queried_after(a, q->tick_ns);
+    q->status = kap_engine_with_task(opt->engine, task, report_progress, &d, &q->err);
+    if (q->status == KAP_OK && opt->store_state && a->depends_on_past)
+        opt->store_state(opt->store_ctx, task);
+}

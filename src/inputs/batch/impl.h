@@ -1,0 +1,100 @@
+/* What the files of live batch tasks share: batch.c has the tasks, schedule.c decides when their queries run, ask.c makes one
+ * query, and done.c records for the next process which ones were made. */
+#ifndef KAP_INPUTS_BATCH_IMPL_H
+#define KAP_INPUTS_BATCH_IMPL_H
+
+#include "base/heap.h"
+#include "base/map.h"
+#include "base/pool.h"
+#include "base/thread.h"
+#include "inputs/batch/batch.h"
+#include "inputs/batch/source.h"
+#include "inputs/batch/store.h"
+
+#define AHEAD_NS KAP_MINUTE /* An answered tick that lies further in the future came from a wrong clock. */
+
+struct store {
+    char *name; /* with its kind: "InfluxDB main" */
+    struct kap_store_gate gate;
+    struct kap_heap ready; /* askers that wait for the gate. One that has failed is due anew, so probes take turns. */
+    char *failure;         /* the text of the latest one */
+    /* What the latest review has found: */
+    size_t waiting, late;
+    const struct asker *oldest; /* of the late ones; valid during the review */
+    struct store *next;
+};
+
+/* A query node of a running task. While it is busy, only the thread of its query changes it. */
+struct asker {
+    struct kap_batches *owner;
+    char *task;
+    struct kap_graph *graph;
+    struct kap_batch_source *source;
+    int64_t run_ns, anchor_ns;
+    int64_t tick_ns;        /* what is asked for next */
+    int64_t due_ns;         /* when */
+    struct kap_heap *queue; /* the schedule, or `ready` of its store. NULL: it is busy, or has no further tick */
+    size_t place;           /* in `queue` */
+    size_t tick_place;      /* in kap_batches.by_tick; SIZE_MAX: not in it */
+    struct store *store;    /* NULL: it has not been due yet */
+    struct kap_store_attempts attempts;
+    unsigned set_backs;       /* of the clock, that it has followed */
+    int64_t repeats_until_ns; /* Earlier ticks were asked for before the clock was set back. */
+    bool busy, yields, depends_on_past;
+    _Atomic bool stopped;
+    struct asker *first, *next; /* those of one task, which are stopped together */
+};
+
+struct kap_batches {
+    struct kap_batches_options opt;
+    const struct kap_clock *input_clock; /* the engine's */
+    pthread_t watcher;
+    struct kap_pool *pool;  /* runs the queries. It and the watcher begin with the first batch task. */
+    kap_mutex lock;         /* Protects all below, the stores and the askers. */
+    pthread_cond_t changed; /* wakes the watcher */
+    pthread_cond_t ended;   /* a query of a stopped task has ended, or all queries are halted */
+    struct kap_map *tasks;  /* the first asker of each */
+    struct kap_heap schedule, by_tick;
+    struct store *stores;
+    struct kap_batches_stats stats;
+    int64_t wakes_ns, review_ns; /* when the watcher wakes next, and reviews the stores; monotonic */
+    int64_t highest_ns;          /* of the clock, since it was set back */
+    int64_t was_highest_ns;      /* when the clock was last near that time; monotonic */
+    unsigned set_backs;
+    int64_t done_ns;   /* the latest tick that has had its answer */
+    size_t unreported; /* answers since `done` was called */
+    bool has_watcher, is_reporting, is_halted;
+};
+
+/* --- ask.c; without the lock --- */
+
+struct batch_query {
+    struct asker *asker;
+    int64_t tick_ns;
+    uint64_t left_out;    /* ticks before this one */
+    bool is_blamed;       /* A failure is the fault of the query, and not of the store. */
+    struct kap_error err; /* This and the rest are results. */
+    enum kap_status status;
+    enum kap_store_outcome outcome;
+};
+void batch_make_query(struct batch_query *q);
+
+/* --- schedule.c; with the lock held --- */
+
+void batch_init_schedule(struct kap_batches *b);
+enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err); /* unless they run */
+void batch_free_schedule(struct kap_batches *b);                                   /* after a halt, without the lock */
+void batch_plan_tick(struct asker *a, int64_t after_ns);
+void batch_cancel_tick(struct asker *a);
+/* Visits the askers whose tick is not after `until_ns`. The others cost nothing. */
+void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns, void (*fn)(const struct asker *a, void *ctx),
+                       void *ctx);
+
+/* --- done.c; with the lock held --- */
+
+void batch_report_answer(struct kap_batches *b); /* releases the lock meanwhile */
+void batch_report_at_once(struct kap_batches *b);
+/* The time up to which the previous process has made the queries of a task. Needs no lock. */
+int64_t batch_find_done_before(const struct kap_batches *b, struct kap_str id);
+
+#endif

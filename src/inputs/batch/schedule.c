@@ -1,0 +1,344 @@
+/* When the queries of batch tasks run. An asker waits in the schedule until it is due, then at its store until the gate lets it
+ * pass, and then makes its query on a thread of the pool. One thread, the watcher, follows the clock and never waits for a store. */
+#include "inputs/batch/impl.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/problems.h"
+#include "stream/engine/ordered.h"
+
+#include <assert.h>
+#include <limits.h>
+
+#define REVIEW_NS KAP_S   /* Problems, and a clock that is set, are noticed within this time. */
+#define SET_BACK_NS KAP_S /* A smaller step back passes by itself. */
+/* The clock of a cluster also goes back with a delayed message, until the next ones arrive. No query must be repeated for that. */
+#define SETTLED_NS (12 * KAP_S)
+#define LATE_MIN_NS (5 * KAP_S) /* A query is late after two intervals, and at least this time. */
+#define GIVE_UP_NS \
+    KAP_MINUTE /* A tick that fails by its own fault is repeated for one interval, and at least this time. */
+
+/* --- queues --- */
+
+static int compare_due(const void *a, const void *b)
+{
+    const struct asker *x = a, *y = b;
+    return x->due_ns < y->due_ns ? -1 : x->due_ns > y->due_ns;
+}
+
+static int compare_ticks(const void *a, const void *b)
+{
+    const struct asker *x = a, *y = b;
+    return x->tick_ns < y->tick_ns ? -1 : x->tick_ns > y->tick_ns;
+}
+
+static void set_place(void *asker, size_t index)
+{
+    ((struct asker *)asker)->place = index;
+}
+
+static void set_tick_place(void *asker, size_t index)
+{
+    ((struct asker *)asker)->tick_place = index;
+}
+
+/* `queue` may be NULL. */
+static void move_asker(struct asker *a, struct kap_heap *queue)
+{
+    if (a->queue)
+        kap_heap_remove(a->queue, a->place);
+    a->queue = queue;
+    if (queue)
+        kap_heap_push(queue, a);
+}
+
+static void wake_watcher_at(struct kap_batches *b, int64_t mono_ns)
+{
+    if (mono_ns >= b->wakes_ns)
+        return;
+    b->wakes_ns = mono_ns;
+    pthread_cond_signal(&b->changed);
+}
+
+void batch_cancel_tick(struct asker *a)
+{
+    move_asker(a, NULL);
+    if (a->tick_place != SIZE_MAX)
+        kap_heap_remove(&a->owner->by_tick, a->tick_place);
+    a->tick_place = SIZE_MAX;
+}
+
+static void schedule_tick(struct asker *a, int64_t tick_ns, int64_t due_ns)
+{
+    struct kap_batches *b = a->owner;
+    assert(!a->busy);
+    batch_cancel_tick(a);
+    a->tick_ns = tick_ns;
+    a->due_ns = due_ns;
+    kap_heap_push(&b->by_tick, a);
+    move_asker(a, &b->schedule);
+    const int64_t wait_ns = due_ns - kap_clock_wall(b->opt.clock);
+    wake_watcher_at(b, kap_clock_mono(b->opt.clock) + KAP_MIN(wait_ns, REVIEW_NS));
+}
+
+void batch_plan_tick(struct asker *a, int64_t after_ns)
+{
+    int64_t tick_ns;
+    if (kap_batch_source_due(a->source, a->anchor_ns, after_ns, &tick_ns))
+        schedule_tick(a, tick_ns, tick_ns);
+    else
+        batch_cancel_tick(a);
+}
+
+static void visit_subtree(const struct kap_heap *h, size_t i, int64_t until_ns,
+                          void (*fn)(const struct asker *a, void *ctx), void *ctx)
+{
+    if (i >= h->n || ((const struct asker *)h->items[i])->tick_ns > until_ns)
+        return;
+    fn(h->items[i], ctx);
+    visit_subtree(h, 2 * i + 1, until_ns, fn, ctx);
+    visit_subtree(h, 2 * i + 2, until_ns, fn, ctx);
+}
+
+void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns, void (*fn)(const struct asker *a, void *ctx),
+                       void *ctx)
+{
+    visit_subtree(&b->by_tick, 0, until_ns, fn, ctx);
+}
+
+/* --- a clock that is set back --- */
+
+/* Its tick would be far away, and the ticks before it were asked for when their data did not exist yet. */
+static void follow_set_back(struct asker *a, int64_t now_ns)
+{
+    if (a->set_backs == a->owner->set_backs || !a->queue)
+        return;
+    a->set_backs = a->owner->set_backs;
+    a->repeats_until_ns = KAP_MAX(a->repeats_until_ns, a->tick_ns);
+    batch_plan_tick(a, KAP_MIN(now_ns, a->tick_ns - 1));
+}
+
+static void follow_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
+{
+    void *first;
+    b->highest_ns = KAP_MAX(b->highest_ns, now_ns);
+    if (b->highest_ns - now_ns < SET_BACK_NS) {
+        b->was_highest_ns = mono_ns;
+        return;
+    }
+    if (kap_engine_is_ordered(b->opt.engine) && mono_ns - b->was_highest_ns < SETTLED_NS)
+        return;
+    b->set_backs++;
+    b->highest_ns = now_ns;
+    b->done_ns = KAP_MIN(b->done_ns, now_ns);
+    for (size_t i = 0; kap_map_next(b->tasks, &i, NULL, &first);)
+        for (struct asker *a = first; a; a = a->next)
+            follow_set_back(a, now_ns);
+}
+
+/* --- stores --- */
+
+/* The configuration may have another default store at each tick. */
+static struct store *find_store(struct kap_batches *b, const struct asker *a)
+{
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_batch_source_name_store(kap_batch_source_node(a->source), b->opt.influxdb, &name);
+    for (struct store *s = b->stores; s; s = s->next)
+        if (strcmp(s->name, name.p) == 0)
+            return s;
+    struct store *s = KAP_NEW(struct store);
+    *s = (struct store){ .name = kap_strdup(name.p), .next = b->stores };
+    kap_heap_init(&s->ready, compare_due, set_place);
+    b->stores = s;
+    return s;
+}
+
+static void count_waiting(const struct asker *a, void *now_ns)
+{
+    struct store *s = a->store;
+    const int64_t age_ns = *(const int64_t *)now_ns - a->tick_ns;
+    if (!s || kap_store_blames_query(&a->attempts))
+        return;
+    s->waiting++;
+    if (age_ns < LATE_MIN_NS || age_ns / 2 < kap_batch_source_get_interval(a->source, a->tick_ns))
+        return;
+    if (s->late++ == 0 || a->tick_ns < s->oldest->tick_ns)
+        s->oldest = a;
+}
+
+static void report_store(const struct store *s, int64_t now_ns)
+{
+    if (s->gate.failing)
+        kap_problem_raise(KAP_PROBLEM_STORE_FAILS, kap_str(s->name), "%s answers no queries (%zu waiting): %s", s->name,
+                          s->waiting, s->failure);
+    else if (s->late)
+        kap_problem_raise(KAP_PROBLEM_STORE_FAILS, kap_str(s->name),
+                          "%s answers queries too slowly (%zu waiting): task %s is %lld s behind", s->name, s->waiting,
+                          s->oldest->task, (long long)((now_ns - s->oldest->tick_ns) / KAP_S));
+    else
+        kap_problem_end(KAP_PROBLEM_STORE_FAILS, kap_str(s->name));
+}
+
+static void review_stores(struct kap_batches *b, int64_t now_ns)
+{
+    for (struct store *s = b->stores; s; s = s->next)
+        s->waiting = s->late = 0;
+    batch_visit_ticks(b, b->highest_ns, count_waiting, &now_ns);
+    for (struct store *s = b->stores; s; s = s->next) {
+        if (s->waiting == 0)
+            kap_store_forget_failures(&s->gate);
+        report_store(s, now_ns);
+    }
+}
+
+/* --- queries --- */
+
+static void run_query(void *asker);
+
+static void begin_queries(struct kap_batches *b, struct store *s, int64_t mono_ns)
+{
+    while (s->ready.n && !b->is_halted) {
+        const int64_t opening_ns = kap_store_get_opening(&s->gate);
+        if (opening_ns > mono_ns) {
+            wake_watcher_at(b, opening_ns);
+            return;
+        }
+        struct asker *a = kap_heap_peek(&s->ready);
+        move_asker(a, NULL);
+        a->busy = true;
+        a->yields = s->gate.yields;
+        kap_store_begin_query(&s->gate, &a->attempts, mono_ns);
+        kap_pool_run(b->pool, run_query, a);
+    }
+}
+
+static void note_outcome(const struct batch_query *q)
+{
+    struct store *s = q->asker->store;
+    const bool was_failing = s->gate.failing > 0;
+    kap_store_end_query(&s->gate, &q->asker->attempts, q->outcome);
+    if (q->outcome != KAP_STORE_FAILED || kap_store_blames_query(&q->asker->attempts))
+        return;
+    kap_free(s->failure);
+    s->failure = kap_strdup(q->err.msg);
+    if (was_failing || !s->gate.failing)
+        return;
+    q->asker->owner->review_ns = 0;
+    wake_watcher_at(q->asker->owner, 0);
+    kap_log_often(KAP_LOG_ERROR, "batch", "error executing query: trying again", kap_kv_s("store", s->name),
+                  kap_kv_s("task", q->asker->task), kap_kv_s("err", s->failure));
+}
+
+/* Later ticks wait for a tick that is repeated. */
+static bool is_repeated(const struct batch_query *q, int64_t now_ns)
+{
+    const int64_t age_ns = now_ns - q->tick_ns;
+    return q->outcome == KAP_STORE_FAILED && (!q->is_blamed || age_ns < GIVE_UP_NS ||
+                                              age_ns < kap_batch_source_get_interval(q->asker->source, q->tick_ns));
+}
+
+/* True: the tick is done. */
+static bool plan_next_query(struct kap_batches *b, const struct batch_query *q)
+{
+    struct asker *a = q->asker;
+    const int64_t now_ns = kap_clock_wall(b->opt.clock);
+    const bool is_done = !is_repeated(q, now_ns);
+    if (is_done && (q->tick_ns > b->done_ns || b->done_ns - now_ns >= AHEAD_NS))
+        b->done_ns = q->tick_ns;
+    if (is_done)
+        batch_plan_tick(a, q->tick_ns);
+    else
+        schedule_tick(a, q->tick_ns, now_ns + kap_store_get_pause(a->attempts.failures));
+    follow_set_back(a, now_ns);
+    return is_done;
+}
+
+static void run_query(void *asker)
+{
+    struct asker *a = asker;
+    struct kap_batches *b = a->owner;
+    struct batch_query q = { .asker = a, .is_blamed = kap_store_blames_query(&a->attempts) };
+    q.tick_ns = kap_batch_source_catch_up(a->source, a->tick_ns, kap_clock_wall(b->opt.clock), &q.left_out);
+    batch_make_query(&q);
+    kap_lock(&b->lock);
+    const int64_t mono_ns = kap_clock_mono(b->opt.clock);
+    a->busy = false;
+    b->stats.queries++;
+    b->stats.failures += q.status != KAP_OK;
+    note_outcome(&q);
+    begin_queries(b, a->store, mono_ns);
+    if (atomic_load(&a->stopped))
+        pthread_cond_broadcast(&b->ended);
+    else if (plan_next_query(b, &q))
+        batch_report_answer(b);
+    kap_unlock(&b->lock);
+}
+
+/* --- the watcher --- */
+
+static void pass_due_askers(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
+{
+    struct asker *a;
+    while ((a = kap_heap_peek(&b->schedule)) && a->due_ns <= now_ns) {
+        a->store = find_store(b, a);
+        move_asker(a, &a->store->ready);
+    }
+    if (a)
+        wake_watcher_at(b, mono_ns + KAP_MIN(a->due_ns - now_ns, REVIEW_NS));
+}
+
+static void *watch_schedule(void *batches)
+{
+    struct kap_batches *b = batches;
+    kap_lock(&b->lock);
+    while (!b->is_halted) {
+        const int64_t now_ns = kap_clock_wall(b->opt.clock), mono_ns = kap_clock_mono(b->opt.clock);
+        b->wakes_ns = mono_ns + (b->by_tick.n ? REVIEW_NS : KAP_HOUR);
+        follow_clock(b, now_ns, mono_ns);
+        pass_due_askers(b, now_ns, mono_ns);
+        if (mono_ns >= b->review_ns || b->by_tick.n == 0) {
+            b->review_ns = mono_ns + REVIEW_NS;
+            review_stores(b, now_ns);
+        }
+        for (struct store *s = b->stores; s; s = s->next)
+            begin_queries(b, s, mono_ns);
+        (void)kap_cond_wait_for(&b->changed, &b->lock, KAP_MAX(b->wakes_ns - mono_ns, 0));
+    }
+    kap_unlock(&b->lock);
+    return NULL;
+}
+
+/* --- life --- */
+
+void batch_init_schedule(struct kap_batches *b)
+{
+    kap_heap_init(&b->schedule, compare_due, set_place);
+    kap_heap_init(&b->by_tick, compare_ticks, set_tick_place);
+}
+
+enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err)
+{
+    if (!b->pool)
+        b->pool = kap_pool_new("batch", UINT_MAX); /* The gates limit its threads. */
+    if (b->pool && !b->has_watcher)
+        b->has_watcher = kap_thread_start(&b->watcher, "batch", watch_schedule, b) == 0;
+    return b->has_watcher ? KAP_OK : kap_fail(err, KAP_ELIMIT, "cannot start a thread for queries");
+}
+
+void batch_free_schedule(struct kap_batches *b)
+{
+    assert(b->is_halted);
+    if (b->has_watcher)
+        kap_thread_join(b->watcher);
+    kap_pool_free(b->pool);
+    while (b->stores) {
+        struct store *s = b->stores;
+        b->stores = s->next;
+        kap_heap_done(&s->ready);
+        kap_free(s->name);
+        kap_free(s->failure);
+        kap_free(s);
+    }
+    kap_heap_done(&b->schedule);
+    kap_heap_done(&b->by_tick);
+}

@@ -1,0 +1,83 @@
+/* The share, the pause and the probe of a store. */
+#include "inputs/batch/store.h"
+
+#include "base/mem.h"
+
+#include <assert.h>
+
+#define PAUSE_MIN_NS KAP_S
+#define PAUSE_MAX_NS (10 * KAP_S)
+
+enum {
+    FAILING_QUERIES = 3, /* pause the store. Fewer are slowed down enough by their own pauses. */
+    LONE_FAILURES = 3,   /* put the blame on the query */
+};
+
+static bool is_paused(const struct kap_store_gate *g)
+{
+    return g->failing >= FAILING_QUERIES;
+}
+
+int64_t kap_store_get_pause(unsigned failures)
+{
+    int64_t pause_ns = PAUSE_MIN_NS;
+    for (unsigned i = 1; i < failures && pause_ns < PAUSE_MAX_NS; i++)
+        pause_ns *= 2;
+    return KAP_MIN(pause_ns, PAUSE_MAX_NS);
+}
+
+bool kap_store_blames_query(const struct kap_store_attempts *q)
+{
+    return q->lone_failures >= LONE_FAILURES;
+}
+
+int64_t kap_store_get_opening(const struct kap_store_gate *g)
+{
+    if (g->running == KAP_STORE_QUERIES || (is_paused(g) && g->has_probe))
+        return INT64_MAX;
+    return is_paused(g) ? g->probe_ns : 0;
+}
+
+void kap_store_begin_query(struct kap_store_gate *g, struct kap_store_attempts *q, int64_t now_ns)
+{
+    assert(kap_store_get_opening(g) <= now_ns);
+    g->running++;
+    q->began_ns = now_ns;
+    q->is_probe = is_paused(g);
+    g->has_probe |= q->is_probe;
+}
+
+void kap_store_forget_failures(struct kap_store_gate *g)
+{
+    g->failing = 0;
+    g->failed_probes = 0;
+}
+
+/* A pause counts from the beginning of the query, so a time-out is followed by the next probe at once. */
+static void note_failure(struct kap_store_gate *g, struct kap_store_attempts *q)
+{
+    const bool is_lone = q->failures == 0 || q->answers_at_failure != g->answers;
+    g->yields = true;
+    q->failures++;
+    q->lone_failures += is_lone;
+    q->answers_at_failure = g->answers;
+    if (!kap_store_blames_query(q))
+        g->failing += is_lone;
+    g->failed_probes += q->is_probe;
+    g->probe_ns = KAP_MAX(g->probe_ns, q->began_ns + kap_store_get_pause(g->failed_probes + 1));
+}
+
+void kap_store_end_query(struct kap_store_gate *g, struct kap_store_attempts *q, enum kap_store_outcome outcome)
+{
+    assert(g->running > 0);
+    g->running--;
+    g->has_probe &= !q->is_probe;
+    if (outcome == KAP_STORE_FAILED)
+        note_failure(g, q);
+    if (outcome == KAP_STORE_FAILED || outcome == KAP_STORE_CANCELLED)
+        return;
+    g->yields &= outcome == KAP_STORE_ANSWERED_ELSEWHERE;
+    g->answers++;
+    kap_store_forget_failures(g);
+    *q = (struct kap_store_attempts){ 0 };
+}
