@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
+#include "inputs/batch/source.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/explain.h"
 #include "tasks/failing.h"
@@ -18,6 +19,8 @@
 #define FLOWS_NS (5 * KAP_S)    /* the latest data are not older: some come */
 #define SHOW_NS (30 * KAP_S)    /* how long all points must have failed at a node that has worked before */
 #define ALERT_NS (60 * KAP_S)   /* the same for the alert, at any node */
+#define RESUME_NS \
+    (20 * KAP_S) /* from the last check that found a store failing, until its queries have been repeated */
 enum {
     DOWN_S = 30,      /* a task that has not run for this time has an alert */
     FAILURES_MIN = 3, /* so has one after this number of failed starts in a row */
@@ -29,6 +32,7 @@ enum {
 struct node {
     int64_t collected, succeeded, errors; /* its counters at the latest check */
     int64_t failed, since_ns;             /* errors since the last success, and when the first was seen */
+    int64_t store_failed_ns;              /* of a query node: the latest check at which its store had a problem */
 };
 
 struct watched { /* an enabled task of this member */
@@ -109,7 +113,19 @@ static bool has_failed_for(const struct check *c, const struct node *n, int64_t 
     return n->failed >= ERRORS_MIN && c->wall_ns - n->since_ns >= ns;
 }
 
-static void check_node(struct check *c, struct kap_str task, struct watched *w, const struct node *n,
+/* A store that fails is one problem, and not one for each of its tasks. */
+static bool waits_for_store(const struct check *c, struct node *n, const struct kap_graph_node *query)
+{
+    KAP_AUTO_BUF struct kap_buf store = { 0 };
+    if (!c->api->influxdb || !kap_batch_source_is(query))
+        return false;
+    kap_batch_source_name_store(query, c->api->influxdb, &store);
+    if (kap_problem_is_open(KAP_PROBLEM_STORE_FAILS, kap_buf_str(&store)))
+        n->store_failed_ns = n->since_ns = c->wall_ns;
+    return llabs(c->wall_ns - n->store_failed_ns) < RESUME_NS;
+}
+
+static void check_node(struct check *c, struct kap_str task, struct watched *w, struct node *n,
                        const struct kap_graph_node *node, bool is_query)
 {
     const bool never_worked = n->errors > 0 && n->errors >= n->collected && n->succeeded == 0;
@@ -124,7 +140,7 @@ static void check_node(struct check *c, struct kap_str task, struct watched *w, 
             w->reason = fetch_reason(c->api, task, node->name);
         w->error = kap_asprintf("all that comes to its node %s fails%s", node->name, w->reason ? w->reason : "");
     }
-    if (!is_problem)
+    if (waits_for_store(c, n, node) || !is_problem)
         return;
     kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s runs here, but %s", KAP_STR_ARG(task), w->error);
     if (has_failed_for(c, n, ALERT_NS))
