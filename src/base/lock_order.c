@@ -116,6 +116,7 @@ static const char *const order[] = {
     "base/sym:adding",
     "data/series:ids",
     "engine:pool",
+    "engine/notices",
     "influxdb/write_entry",
     "notify/http_send",
     "state/event_pool",

@@ -29,6 +29,8 @@ KIND(JOIN_FAILS, "JoinFails", "", CLUSTER, ERROR, 10, 120, POLLED)
 
 /* Writes */
 KIND(LINES_WITHOUT_TIME, "LinesWithoutTime", "database", CLUSTER, WARNING, 0, NEVER, 3600)
+KIND(WRITES_REFUSED, "WritesRefused", "database", CLUSTER, CRITICAL, 0, 60, 30)
+KIND(DEADMAN_SUSPENDED, "DeadmanSuspended", "task", CLUSTER, WARNING, 0, 120, 0)
 
 /* Recovery and transfer of state */
 KIND(INPUT_LOG_SHORT, "InputLogShort", "", MEMBER, WARNING, 0, NEVER, 0)
@@ -44,6 +46,8 @@ KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, POLLED)
 KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, POLLED)
 
 /* Memory */
+KIND(MEMORY_LOW, "MemoryLow", "", MEMBER, WARNING, 0, 120, 0)
+KIND(GROUPS_REFUSED, "GroupsRefused", "task", CLUSTER, CRITICAL, 0, 0, 150)
 
 /* Queries and scrapes */
 KIND(STORE_FAILS, "StoreFails", "store", CLUSTER, CRITICAL, 3, 30, 0)

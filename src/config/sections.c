@@ -410,7 +410,8 @@ static const struct kap_prop task_props[] = {
     SET(DURATION, struct kap_config_task, snapshot_interval_ns, "snapshot-interval", "\"1m0s\"",
         "Time between two checkpoints of the state of a task."),
     KEY(INT, struct kap_config_task, memory_budget, "memory-budget",
-        "Memory limit of each task, in bytes. A task that exceeds it is stopped with an error. 0: no limit."),
+        "Bytes from which a task refuses new groups. At twice as many it is stopped with an error. 0: tasks share the "
+        "memory of the machine or container."),
     KEY(DURATION, struct kap_config_task, forget_groups_after_ns, "forget-groups-after",
         "Tasks delete the state of groups that have had no data for this long, such as those of removed hosts. 0: "
         "never."),

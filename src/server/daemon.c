@@ -3,6 +3,7 @@
 #include "base/activity.h"
 #include "base/blocked.h"
 #include "base/mem.h"
+#include "base/memory_size.h"
 #include "base/shadow.h"
 #include "cluster/input/known.h"
 #include "config/tls.h"
@@ -189,6 +190,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     const struct kap_engine_options engine = { .clock = &kap_clock_system,
                                                .services = &d->services.api,
                                                .limits = { .task_bytes = (size_t)KAP_MAX(limits->memory_budget, 0),
+                                                           .process_bytes = kap_read_memory_limit(),
                                                            .forget_groups_ns = limits->forget_groups_after_ns } };
     kap_daemon_begin(d, KAP_PART_ENGINE);
     KAP_TRY(kap_engine_new(&engine, &d->engine, err));
@@ -236,6 +238,12 @@ static enum kap_status open_transfers(struct kap_daemon *d, struct kap_error *er
     return KAP_OK;
 }
 
+/* Backfilling refuses no groups, and fails at twice this budget. */
+static int64_t choose_fill_budget(const struct kap_config_task *task)
+{
+    return task->memory_budget > 0 ? task->memory_budget : (int64_t)(kap_read_memory_limit() / 4);
+}
+
 static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_config_task *task = kap_config_section(d->config, "task");
@@ -257,7 +265,7 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
                                        .fill = { .influxdb = task->fill ? d->influxdb : NULL,
                                                  .log = d->input_log,
                                                  .services = &d->services.api,
-                                                 .budget_bytes = KAP_MAX(task->memory_budget, 0) } };
+                                                 .budget_bytes = choose_fill_budget(task) } };
     kap_daemon_task_links(d, &tasks);
     kap_daemon_begin(d, KAP_PART_TASKS);
     KAP_TRY(kap_tasks_new(&tasks, &d->tasks, err));

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "api/compat/routes.h"
 #include "api/console/routes.h"
+#include "api/v1/write.h"
 
 static bool get_clock_warning(void *cluster, char *ret, size_t size)
 {
@@ -77,5 +78,6 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
         kap_httpd_add(h, all[i], (void *)(uintptr_t)api);
     kap_httpd_add(h, kap_routes_crashes, api->crashes);
     kap_httpd_add(h, kap_routes_influxdb, (void *)(uintptr_t)api);
+    kap_httpd_on_overload(h, kap_write_report_overload, (void *)(uintptr_t)api);
     kap_httpd_remark(h, get_clock_warning, api->cluster);
 }

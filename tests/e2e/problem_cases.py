@@ -9,6 +9,7 @@ import signal
 import subprocess
 import time
 
+from backlog import Overload
 from cluster import requires, self_signed, wait_for
 from endpoint import Endpoint
 from problem_scene import case, edit_config, restart
@@ -108,6 +109,19 @@ def write_a_line_without_a_time_to_all(scene):
         member.write('job failed=1')
     yield {'database': 'machine'}
     scene.first.client('kapacitor-ctl', 'equal-points', 'once', 'machine')
+
+
+@case('WritesRefused')
+def send_too_much(scene):
+    with Overload(scene).keep_refusing():
+        yield {'database': 'machine'}
+
+
+@case('DeadmanSuspended')
+def refuse_the_writes_of_a_deadman(scene):
+    with Overload(scene).keep_refusing():
+        scene.define('t', "stream|from().measurement('m')|deadman(0.0, 10s)")
+        yield {'task': 't'}
 
 
 # Recovery and transfer of state
@@ -222,6 +236,29 @@ def refuse_the_points_of_a_task(scene):
 
 
 # Memory
+
+
+def explode_a_tag(scene):
+    """The server has 1 MiB, of which it is always short."""
+    scene.first.command = lambda command=scene.first.command(): ['prlimit', f'--rss={1 << 20}', *command]
+    scene.start()
+    scene.define('t', 'stream|from().groupBy(*)|stateCount(lambda: TRUE)')
+    scene.first.write(''.join(f'm,request={i} v=1\n' for i in range(200)))
+
+
+@case('MemoryLow')
+def give_too_little_memory(scene):
+    explode_a_tag(scene)
+    yield
+    scene.first.stop()
+    del scene.first.command
+    scene.first.start()
+
+
+@case('GroupsRefused')
+def write_too_many_groups(scene):
+    explode_a_tag(scene)
+    yield {'task': 't'}
 
 
 # Queries and scrapes

@@ -85,7 +85,7 @@ class Cost(unittest.TestCase):
             shown = '' if self.member.get('/tasks/dear')['executing'] else self.client('show', 'dear')
             return 'Executing: false' in shown and 'Error: \n' not in shown and shown
         shown = wait_for('the task to be ended', ended, 60, 0.05)
-        self.assertRegex(shown, r'Error: window2: the task holds 1\d{6} bytes, which is more than its memory budget of 1000000\n')
+        self.assertRegex(shown, r'Error: window2: the task holds 2\d{6} bytes, which is more than twice its memory budget of 1000000\n')
         wait_for('it is logged', lambda: 'msg="task failed"' in self.member.log.read_text())
         self.feed(1)
         self.assertTrue(self.member.get('/tasks/cheap')['executing'])

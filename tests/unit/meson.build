@@ -245,6 +245,7 @@ unit_tests = {
         'lanes',
         'moving',
         'ordered',
+        'overload',
     ],
     'stream/nodes': [
         'absent',

@@ -15,13 +15,17 @@ struct kap_bodies {
     unsigned nspare;
     bool taken; /* a spare one, since the last look */
     size_t ordinary, large;
+    size_t ordinary_budget, large_budget; /* On a small machine each is an eighth of its memory. */
     bool has_largest;
 };
 
-struct kap_bodies *kap_bodies_new(void)
+struct kap_bodies *kap_bodies_new(size_t memory_bytes)
 {
     struct kap_bodies *b = KAP_NEW(struct kap_bodies);
     kap_mutex_init(&b->lock, "http/bodies");
+    const size_t eighth = memory_bytes / 8;
+    b->ordinary_budget = KAP_MIN(ORDINARY_BUDGET, KAP_MAX(eighth, 4 * ORDINARY_BYTES));
+    b->large_budget = KAP_MIN(LARGE_BUDGET, eighth);
     return b;
 }
 
@@ -92,10 +96,10 @@ static size_t ordinary_part(size_t bytes)
 static bool has_room(struct kap_bodies *b, struct kap_body_share *share, size_t ordinary, size_t large)
 {
     if (ordinary > ordinary_part(share->bytes) &&
-        b->ordinary + ordinary - ordinary_part(share->bytes) > ORDINARY_BUDGET)
+        b->ordinary + ordinary - ordinary_part(share->bytes) > b->ordinary_budget)
         return false;
     const size_t own = share->bytes - ordinary_part(share->bytes);
-    if (share->is_largest || large <= own || b->large - own + large <= LARGE_BUDGET)
+    if (share->is_largest || large <= own || b->large - own + large <= b->large_budget)
         return true;
     if (b->has_largest)
         return false;

@@ -19,7 +19,7 @@ struct kap_body_share { /* of one request; zero at first */
     bool is_largest; /* the one that may exceed the budget */
 };
 
-struct kap_bodies *kap_bodies_new(void); /* owned */
+struct kap_bodies *kap_bodies_new(size_t memory_bytes); /* owned; the memory is that of the process */
 void kap_bodies_free(struct kap_bodies *b);
 
 /* A buffer of an earlier body for an empty one, if there is one. */

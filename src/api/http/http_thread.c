@@ -1,5 +1,6 @@
 #include "api/http/http_thread.h"
 
+#include "api/http/admission.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -22,6 +23,7 @@ struct kap_http_thread {
     _Atomic bool stopping;
     struct kap_http_watch *watches;
     int64_t watched_ns;
+    struct kap_admission *admission;
 };
 
 static _Thread_local struct kap_http_thread *current;
@@ -42,11 +44,11 @@ static void wake(struct kap_http_thread *t)
     (void)!write(t->wake, &one, sizeof one);
 }
 
-static void wait_for_work(struct kap_http_thread *t, int ready)
+static void wait_for_work(struct kap_http_thread *t, int ready, bool writes_wait)
 {
     struct pollfd fds[] = { { .fd = ready, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
     int ms = patience_ms(t->daemon);
-    if (t->watches && (ms < 0 || ms > WATCH_MS))
+    if ((t->watches || writes_wait) && (ms < 0 || ms > WATCH_MS))
         ms = WATCH_MS;
     uint64_t count;
     if (ms != 0 && poll(fds, KAP_COUNT(fds), ms) > 0 && fds[1].revents != 0)
@@ -88,10 +90,11 @@ static void *serve(void *arg)
     struct kap_http_thread *t = current = arg;
     const int ready = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     while (!t->stopping) {
+        kap_admission_begin_pass(t->admission);
         MHD_run(t->daemon);
         if (t->watches)
             call_watches(t);
-        wait_for_work(t, ready);
+        wait_for_work(t, ready, kap_admission_end_pass(t->admission));
     }
     return NULL;
 }
@@ -99,6 +102,7 @@ static void *serve(void *arg)
 static void thread_free(struct kap_http_thread *t)
 {
     MHD_stop_daemon(t->daemon);
+    kap_admission_free(t->admission);
     if (t->wake >= 0)
         close(t->wake);
     kap_free(t);
@@ -108,6 +112,7 @@ enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, struct kap_http
 {
     struct kap_http_thread *t = KAP_NEW(struct kap_http_thread);
     t->daemon = daemon;
+    t->admission = kap_admission_new();
     t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     const int error = t->wake < 0 ? errno : kap_thread_start(&t->thread, "http", serve, t);
     if (error != 0) {
@@ -129,6 +134,11 @@ void kap_http_thread_stop(struct kap_http_thread *t)
 struct kap_http_thread *kap_http_thread_current(void)
 {
     return current;
+}
+
+struct kap_admission *kap_http_thread_get_admission(const struct kap_http_thread *t)
+{
+    return t->admission;
 }
 
 void kap_http_thread_resume(struct kap_http_thread *t, struct MHD_Connection *conn)

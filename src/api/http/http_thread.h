@@ -33,4 +33,6 @@ struct kap_http_watch {
 void kap_http_watch_begin(struct kap_http_thread *t, struct kap_http_watch *w);
 void kap_http_watch_end(struct kap_http_watch *w); /* one that has not begun is fine */
 
+struct kap_admission *kap_http_thread_get_admission(const struct kap_http_thread *t);
+
 #endif

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/problems.h"
+#include "base/memory_size.h"
 #include "base/processors.h"
 #include "base/pool.h"
 #include "base/thread.h"
@@ -43,6 +44,7 @@ static const struct kap_connection_limits patience = {
     .idle_ns = (IDLE_SECONDS + 15) * KAP_S, .head_ns = 20 * KAP_S, .silence_ns = 60 * KAP_S, .hung_up_ns = 2 * KAP_S
 };
 enum { THREADS_FOR_OTHERS = 64 };
+enum { LISTEN_QUEUE = 65535 }; /* All hosts may connect at once. The kernel lowers it to net.core.somaxconn. */
 
 struct route_entry {
     const struct kap_route *route;
@@ -61,6 +63,8 @@ struct kap_httpd {
     void *gate_ctx;
     kap_remark_fn remark;
     void *remark_ctx;
+    void (*on_overload)(void *ctx, struct kap_str database);
+    void *overload_ctx;
     struct kap_httpd_watcher watcher; /* before NULL: there is none */
     struct kap_http_thread **threads;
     unsigned nthreads;
@@ -105,7 +109,7 @@ struct kap_httpd *kap_httpd_new(const struct kap_httpd_options *options)
     h->options.max_body_bytes = options->max_body_bytes ? options->max_body_bytes : 25 << 20;
     h->options.max_large_bytes = options->max_large_bytes ? options->max_large_bytes : 128 << 20;
     h->listener = -1;
-    h->bodies = kap_bodies_new();
+    h->bodies = kap_bodies_new(kap_read_memory_limit());
     kap_mutex_init(&h->lock, "http/httpd");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
@@ -146,6 +150,12 @@ void kap_httpd_remark(struct kap_httpd *h, kap_remark_fn fn, void *ctx)
 {
     h->remark = fn;
     h->remark_ctx = ctx;
+}
+
+void kap_httpd_on_overload(struct kap_httpd *h, void (*fn)(void *ctx, struct kap_str database), void *ctx)
+{
+    h->on_overload = fn;
+    h->overload_ctx = ctx;
 }
 
 void kap_httpd_watch(struct kap_httpd *h, const struct kap_httpd_watcher *watcher)
@@ -394,10 +404,26 @@ static void *request_begins(void *ctx, const char *uri, struct MHD_Connection *c
 }
 
 /* Writers may also call /query, which takes no large bodies. */
-static bool is_accepted_write(const struct kap_request *rq)
+static bool is_write(const struct kap_request *rq)
 {
     const unsigned write = KAP_FOR_WRITERS | KAP_ROUTE_LARGE;
-    return (kap_request_flags(rq) & write) == write && rq->status / 100 == 2;
+    return (kap_request_flags(rq) & write) == write;
+}
+
+static bool is_accepted_write(const struct kap_request *rq)
+{
+    return is_write(rq) && rq->status / 100 == 2;
+}
+
+/* A client without the right to write must not suspend a deadman. */
+void kap_request_report_overload(const struct kap_request *rq)
+{
+    const struct kap_httpd *h = rq->server;
+    if (!h->on_overload || h->stopping || !is_write(rq) || rq->judged != ADMITTED)
+        return;
+    const struct kap_str database = kap_request_find_database(rq);
+    if (database.n && kap_request_may_write(rq, database))
+        h->on_overload(h->overload_ctx, database);
 }
 
 static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
@@ -407,6 +433,7 @@ static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls,
     if (rq == NULL)
         return;
     *con_cls = NULL;
+    kap_admission_end_request(rq);
     kap_connection_is(rq->connection, KAP_CONNECTION_IDLE, NULL);
     if (h->options.log_requests && rq->status != 0 && !(h->options.omits_accepted_writes && is_accepted_write(rq)))
         kap_request_log(rq);
@@ -563,6 +590,7 @@ static enum MHD_Result headers_complete(struct kap_request *rq, const char *url,
 static enum MHD_Result body_complete(struct kap_request *rq)
 {
     int status;
+    kap_admission_end_body(rq);
     kap_connection_is(rq->connection, KAP_CONNECTION_BUSY, rq);
     const char *wrong = kap_request_body_error(rq, &status), *hanging = kap_hanging_thread();
     if (rq->judged == NOT_JUDGED && rq->server->stopping)
@@ -602,6 +630,8 @@ static enum MHD_Result handle(void *ctx, struct MHD_Connection *conn, const char
     if (!rq->seen_headers)
         return headers_complete(rq, url, method, protocol);
     if (*n > 0) {
+        if (rq->judged == ADMITTED && is_write(rq) && !kap_admission_admit_piece(rq))
+            return MHD_YES;
         kap_connection_is(rq->connection, KAP_CONNECTION_BODY, rq);
         const bool go_on = kap_request_take(rq, data, *n);
         *n = 0;
@@ -635,7 +665,7 @@ static int listen_at(const struct addrinfo *ai)
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (ai->ai_family == AF_INET6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-    if (bind(fd, ai->ai_addr, ai->ai_addrlen) == 0 && listen(fd, 1024) == 0)
+    if (bind(fd, ai->ai_addr, ai->ai_addrlen) == 0 && listen(fd, LISTEN_QUEUE) == 0)
         return fd;
     const int error = errno;
     close(fd);

@@ -112,6 +112,8 @@ typedef enum kap_gate (*kap_gate_fn)(void *ctx, struct kap_request *rq, bool may
 /* At most one; before kap_httpd_start(). */
 void kap_httpd_guard(struct kap_httpd *h, kap_gate_fn fn, void *ctx);
 void kap_httpd_remark(struct kap_httpd *h, kap_remark_fn fn, void *ctx); /* likewise */
+/* Called on any thread for each write that is refused because the server is overloaded. At most one; before kap_httpd_start(). */
+void kap_httpd_on_overload(struct kap_httpd *h, void (*fn)(void *ctx, struct kap_str database), void *ctx);
 /* Called around each call that is not answered on the connection's thread, on the thread that runs it. `rq` of after() is NULL if
  * the call answers later. At most one watcher; before kap_httpd_start(). */
 struct kap_httpd_watcher {
@@ -150,6 +152,10 @@ struct kap_str kap_request_body(const struct kap_request *rq); /* unpacked */
 /* What was made of the body takes so many bytes. False: there is no room for them, answer 503. */
 bool kap_request_hold(struct kap_request *rq, size_t bytes);
 #define KAP_HTTP_NO_ROOM "too many large requests are under way: try again"
+#define KAP_HTTP_BEHIND "the tasks are behind, and no point of this write was taken: try again"
+void kap_request_report_overload(const struct kap_request *rq); /* see kap_httpd_on_overload() */
+/* A subscription of InfluxDB 1 never repeats a write. */
+bool kap_request_is_subscription(const struct kap_request *rq);
 void *kap_request_intake(const struct kap_request *rq); /* what has taken it instead; NULL: nothing has */
 /* First value of a query parameter, which the route must name; an empty string when there is none. */
 struct kap_str kap_request_query(const struct kap_request *rq, const char *name);
@@ -220,6 +226,7 @@ void kap_request_resume(struct kap_request *rq);
  * works on the request. */
 void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx);
 int64_t kap_request_age_ns(const struct kap_request *rq);
+int64_t kap_request_get_queued_ns(const struct kap_request *rq); /* of that age: see api/http/admission.h */
 /* The client has closed the connection, or its sending side. */
 bool kap_request_client_left(const struct kap_request *rq);
 /* Inline routes: the handler returns; check() runs on a thread for passwords, answers, and returns whether the password of this user

@@ -1,4 +1,5 @@
 sources += files(
+    'admission.c',
     'auth.c',
     'bodies.c',
     'certificate.c',

@@ -42,6 +42,22 @@ int64_t kap_request_age_ns(const struct kap_request *rq)
     return kap_clock_mono(&kap_clock_system) - rq->start_mono;
 }
 
+int64_t kap_request_get_queued_ns(const struct kap_request *rq)
+{
+    return rq->ticket.queued_ns;
+}
+
+bool kap_request_is_subscription(const struct kap_request *rq)
+{
+    const char *agent = kap_request_header(rq, "User-Agent");
+    return agent && strcmp(agent, "InfluxDBClient") == 0;
+}
+
+struct kap_str kap_request_find_database(const struct kap_request *rq)
+{
+    return kap_request_query(rq, kap_name_is_among(rq->route->query, KAP_STR("bucket")) ? "bucket" : "db");
+}
+
 bool kap_request_client_left(const struct kap_request *rq)
 {
     return rq->connection && kap_connection_is_hung_up(rq->connection);

@@ -2,6 +2,7 @@
 #ifndef KAP_API_HTTP_REQUEST_H
 #define KAP_API_HTTP_REQUEST_H
 
+#include "api/http/admission.h"
 #include "api/http/bodies.h"
 #include "api/http/connections.h"
 #include "api/http/guesses.h"
@@ -53,6 +54,7 @@ struct kap_request {
     bool no_room;                  /* for the body */
     struct kap_unpacker *unpacker; /* while a packed body arrives */
     /* progress */
+    struct kap_write_ticket ticket;
     kap_route_fn later;          /* instead of the route's; resumes the request itself */
     void *data;                  /* the handler's */
     struct kap_http_watch watch; /* see kap_request_watch() */
@@ -90,6 +92,7 @@ void kap_httpd_body_give(struct kap_httpd *h, struct kap_buf *body); /* kap_bodi
 
 /* request.c */
 const char *kap_request_peer(const struct kap_request *rq, char out[INET6_ADDRSTRLEN]); /* its address; "": none */
+struct kap_str kap_request_find_database(const struct kap_request *rq); /* of a write, or its bucket; may be "" */
 /* Any thread: ends a stream that has no reader any more. */
 void kap_request_abandon(struct kap_request *rq);
 struct kap_request *kap_request_new(struct kap_httpd *h, struct MHD_Connection *conn, const char *uri);

@@ -29,6 +29,7 @@ static void hold_body(struct kap_request *rq)
     if (kap_bodies_hold(kap_httpd_bodies(rq->server), &rq->share, rq->body.cap + taken))
         return;
     rq->no_room = true;
+    kap_request_report_overload(rq);
     kap_request_drop_body(rq);
 }
 
@@ -111,7 +112,7 @@ const char *kap_request_body_error(struct kap_request *rq, int *ret_status)
     if (rq->no_room) {
         *ret_status = 503;
         kap_reply_header(rq, "Retry-After", "1");
-        return KAP_HTTP_NO_ROOM;
+        return rq->ticket.stage == KAP_TICKET_REFUSED ? KAP_HTTP_BEHIND : KAP_HTTP_NO_ROOM;
     }
     if (is_unreadable(rq)) {
         *ret_status = 415;

@@ -7,16 +7,17 @@
 #include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "cluster/input/writes.h"
 #include "config/config.h"
+#include "stream/engine/notices.h"
 #include "stream/engine/ordered.h"
 
 #define FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS | KAP_ROUTE_LARGE)
 
-#define WAIT_NS (4 * KAP_S)       /* Telegraf waits 5 s for an answer. */
+#define WAIT_NS (3700 * KAP_MS)   /* With the delay of watch() that is under 4 s. Telegraf waits 5 s for an answer. */
 #define LEAST_WAIT_NS (2 * KAP_S) /* after a body that took long to arrive */
-
-#define NO_ROOM "the tasks are behind, and no point of this write was taken: try again"
+#define COMMIT_NS_A_POINT 20000   /* A huge write gets more time in a cluster, or it might never be confirmed. */
 
 struct pending {
     const struct kap_api *api;
@@ -45,20 +46,26 @@ static void accepted(const struct pending *p)
         kap_reply(p->rq, 204);
 }
 
+void kap_write_report_overload(void *api, struct kap_str database)
+{
+    if (!kap_engine_publish_notice(((const struct kap_api *)api)->engine,
+                                   (struct kap_notice){ KAP_NOTICE_WRITES_REFUSED, database }))
+        return;
+    kap_log_often(KAP_LOG_WARN, "http", "a write was refused with 503, as the tasks are behind",
+                  kap_kv_n("db", database));
+    kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, database,
+                      "writes to database %.*s are refused, as more arrive than the tasks can process",
+                      KAP_STR_ARG(database));
+}
+
 /* --- waiting for room, and for the other members --- */
 
 static void refuse_waiting(struct pending *p, const char *why)
 {
+    kap_request_report_overload(p->rq);
     kap_input_free(p->input);
     p->answers.refused(p->api, p->rq, &p->write, 503, why);
     kap_request_resume(p->rq);
-}
-
-static void give_up(struct pending *p)
-{
-    kap_log_often(KAP_LOG_WARN, "http", "a write was refused with 503, as the tasks are behind",
-                  kap_kv_n("db", p->write.db), kap_kv_i("points", (int64_t)p->points));
-    refuse_waiting(p, NO_ROOM);
 }
 
 static void try_again(void *ctx, struct kap_request *rq);
@@ -120,9 +127,17 @@ static void try_again(void *ctx, struct kap_request *rq)
 {
     struct pending *p = kap_request_data(rq);
     if (!p->must_be_taken && kap_request_client_left(rq))
-        give_up(p);
+        refuse_waiting(p, KAP_HTTP_BEHIND);
     else
         go_on(p);
+}
+
+/* Without a sign of overload the write waits for a new leader, for which the cluster has its own limit. */
+static bool is_commit_overdue(const struct pending *p)
+{
+    return p->goes_to_others && !p->must_be_taken &&
+           kap_request_age_ns(p->rq) > p->until_ns + (int64_t)p->points * COMMIT_NS_A_POINT &&
+           (kap_request_get_queued_ns(p->rq) > 0 || !kap_engine_is_idle(p->api->engine));
 }
 
 /* On the connection's thread. The request is its own only once the wait is cancelled. */
@@ -130,22 +145,17 @@ static void watch(void *ctx)
 {
     struct pending *p = ctx;
     if (is_given_up(p) && kap_engine_cancel_wait(p->api->engine, p))
-        give_up(p);
-}
-
-/* A subscription of InfluxDB 1 never repeats a write. */
-static bool is_subscription(const struct kap_request *rq)
-{
-    const char *agent = kap_request_header(rq, "User-Agent");
-    return agent && strcmp(agent, "InfluxDBClient") == 0;
+        refuse_waiting(p, KAP_HTTP_BEHIND);
+    else if (is_commit_overdue(p) && kap_order_cancel_wait(p->api->order, p))
+        refuse_waiting(p, "the tasks are behind: try again at any member; the points count once");
 }
 
 static void suspend(const struct pending *now)
 {
     struct pending *p = KAP_ARENA_NEW(kap_request_arena(now->rq), struct pending);
     *p = *now;
-    p->must_be_taken = is_subscription(p->rq);
-    p->until_ns = KAP_MAX(WAIT_NS, kap_request_age_ns(p->rq) + LEAST_WAIT_NS);
+    p->must_be_taken = kap_request_is_subscription(p->rq);
+    p->until_ns = KAP_MAX(WAIT_NS, kap_request_age_ns(p->rq) - kap_request_get_queued_ns(p->rq) + LEAST_WAIT_NS);
     kap_request_set_data(p->rq, p);
     kap_request_watch(p->rq, watch, p);
     kap_request_suspend(p->rq);
@@ -271,8 +281,9 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
         return;
     }
     /* A member that was removed has no other members any more, and none of its tasks would get the points. */
-    const char *refusal = api->order && !w.is_ordered && !is_subscription(rq) ? kap_order_get_refusal(api->order, w.db)
-                                                                              : NULL;
+    const char *refusal = api->order && !w.is_ordered && !kap_request_is_subscription(rq)
+                              ? kap_order_get_refusal(api->order, w.db)
+                              : NULL;
     if (refusal) {
         answers->refused(api, rq, &w, 503, refusal);
         return;
@@ -300,6 +311,7 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
         answers->refused(api, rq, &w, parsed == KAP_EINVAL ? 400 : 500, err.msg);
     } else if (!kap_request_hold(rq, kap_input_held(input))) {
         kap_input_free(input);
+        kap_request_report_overload(rq);
         answers->refused(api, rq, &w, 503, KAP_HTTP_NO_ROOM);
     } else if (w.db.n == 0) {
         kap_input_free(input);

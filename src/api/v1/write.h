@@ -34,6 +34,9 @@ static inline struct kap_str kap_write_precision(struct kap_str given)
 void kap_api_write(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w,
                    const struct kap_write_answers *answers);
 
+/* For kap_httpd_on_overload(), with a struct kap_api: tells the tasks and the operator. */
+void kap_write_report_overload(void *api, struct kap_str database);
+
 /* Line protocol is parsed while it is received: for the members of a route's struct kap_intake. `w` is that which the route will
  * call kap_api_write() with, but for its body. NULL: the text is needed whole. */
 void *kap_write_intake(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w);

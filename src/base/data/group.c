@@ -1,6 +1,7 @@
 #include "base/data/group.h"
 
 #include "base/buf.h"
+#include "base/data/group_census.h"
 #include "base/mem.h"
 #include "base/small.h"
 #include "base/table.h"
@@ -205,4 +206,37 @@ void kap_group_unref(struct kap_groups *gs, struct kap_group *g)
 uint32_t kap_groups_limit(const struct kap_groups *gs)
 {
     return gs->limit;
+}
+
+size_t kap_groups_count(const struct kap_groups *gs)
+{
+    return gs->groups.n;
+}
+
+static bool differs_in_tag(const struct kap_group *g, const struct kap_tag *tag)
+{
+    return !kap_str_eq(value_of(g->tags, tag->key), tag->val);
+}
+
+const struct kap_sym *kap_groups_find_varying_tag(const struct kap_groups *gs, const struct kap_group *g)
+{
+    const struct kap_tags *tags = g->tags;
+    KAP_AUTO_FREE size_t *votes = KAP_ARRAY(size_t, tags->n + 1);
+    uint32_t fewest = UINT32_MAX, best = 0;
+    const struct kap_group *other;
+    for (size_t at = 0; (other = kap_table_next(&gs->groups, &at));) {
+        uint32_t differences = 0;
+        for (uint32_t i = 0; i < tags->n && differences <= fewest; i++)
+            differences += differs_in_tag(other, &tags->v[i]);
+        if (other == g || differences > fewest)
+            continue;
+        if (differences < fewest)
+            memset(votes, 0, tags->n * sizeof *votes);
+        fewest = differences;
+        for (uint32_t i = 0; i < tags->n; i++)
+            votes[i] += differs_in_tag(other, &tags->v[i]);
+    }
+    for (uint32_t i = 1; i < tags->n; i++)
+        best = votes[i] > votes[best] ? i : best;
+    return tags->n && (fewest || !g->dims->by_name) ? tags->v[best].key : NULL;
 }

@@ -194,7 +194,8 @@ void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, con
     const struct kap_work entry = order_work_on(bytes, digest);
     KAP_WORK_ON(work, entry.kind, { entry.parts[0] }, entry.version);
     note_gap(o, bytes, at);
-    struct kap_input *in = run_ns || is_set_aside(&work) ? NULL : parse(o, bytes);
+    const bool is_notice = order_apply_notice(o, bytes, at->clock_ns);
+    struct kap_input *in = run_ns || is_notice || is_set_aside(&work) ? NULL : parse(o, bytes);
     if (in)
         await_room(o, in);
     kap_lock(&o->known_lock);

@@ -361,6 +361,7 @@ enum kap_status kap_order_new(const struct kap_order_options *options, struct ka
     pthread_cond_init(&o->has_items, NULL);
     pthread_cond_init(&o->has_room, NULL);
     sem_init(&o->room, 0, 0);
+    kap_engine_order_notices(options->engine, order_propose_notice);
     order_load_responses(o);
     return order_watch_databases(o, err);
 }

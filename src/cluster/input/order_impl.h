@@ -16,6 +16,7 @@
 #include "cluster/input/arrivals.h"
 #include "cluster/input/order.h"
 #include "protocol/delivery/input.h"
+#include "stream/engine/notices.h"
 #include "stream/engine/ordered.h"
 
 #include <semaphore.h>
@@ -26,6 +27,8 @@ enum { ORDER_PACKED = 1 /* else line protocol */, ORDER_OWN = 2 /* see struct ka
 enum { ORDER_BROUGHT = 16 }; /* see struct kap_entry_time */
 /* With this flag the entry has no points, and its time is the next run of a task: see kap_handover_change_is_due(). */
 enum { ORDER_CHANGE = 4 };
+/* The entry has a notice: its database is the subject, and its policy the kind as a digit. Release 0.3.0 reads an empty write. */
+enum { ORDER_NOTICE = 8 };
 enum { ORDER_TRAILER = 32 /* see trailers.c */, ORDER_RESENT = 64 /* see struct kap_known_entry */ };
 
 #define ORDER_SPREAD_NS (2 * KAP_S) /* A point that is written to several servers reaches them within this time. */
@@ -60,6 +63,8 @@ struct order_client { /* waits for the writes into which its points were divided
     _Atomic size_t left;
     _Atomic bool is_refused;
     struct order_ticket ticket;
+    bool is_listed, is_cancelled; /* under the lock: see kap_order_cancel_wait() */
+    LIST_ENTRY(order_client) link;
 };
 
 struct order_write {
@@ -171,6 +176,7 @@ struct kap_order {
     pthread_cond_t has_items, has_room;
     struct order_item *items, *last_item;
     size_t item_bytes;
+    LIST_HEAD(, order_client) clients;            /* whose wait can be cancelled */
     struct order_write *writes, *last_write;      /* for the loop */
     size_t write_bytes;                           /* of all writes without an answer */
     uint64_t looped, looped_answered;             /* writes with points of kapacitorLoopback */
@@ -211,6 +217,8 @@ void order_send_again(struct kap_order *o, const struct kap_line_batch *b, struc
 void order_sent_all_again(struct kap_order *o); /* newer writes may follow */
 bool order_await_looped(void *order);
 void order_tick(void *order);
+void order_propose_notice(void *order, struct kap_notice notice);
+bool order_apply_notice(struct kap_order *o, struct kap_str bytes, int64_t clock_ns); /* false: it is another entry */
 void order_propose_change(void *order, int64_t run_ns);
 int64_t order_read_change(struct kap_str bytes);                                  /* 0: it is another entry */
 void order_answer(struct kap_order *o, struct order_write *w, bool is_committed); /* frees it */

@@ -9,6 +9,7 @@
 
 #define PATIENCE_NS (8 * KAP_S) /* longer than it takes to replace a leader that hangs */
 #define LOOPED_NS (2 * KAP_S)   /* for the commit of looped points */
+#define NOTICE_NS KAP_MINUTE    /* for the commit of a notice, which waits behind the writes of an overload */
 #define NOT_COMMITTED \
     "this member does not reach the others, or the tasks are behind: try again at any member; the points count once"
 #define REMOVED "this member is being removed from its cluster: try another one"
@@ -83,6 +84,43 @@ static void close_ticket(struct kap_order *o, struct kap_ticket *t, bool is_comm
     kap_ticket_done(t);
 }
 
+/* Under the lock. */
+static void unlist_client(struct order_client *c)
+{
+    if (c->is_listed)
+        LIST_REMOVE(c, link);
+    c->is_listed = false;
+}
+
+bool kap_order_cancel_wait(struct kap_order *o, const void *done_ctx)
+{
+    kap_lock(&o->lock);
+    struct order_client *c = LIST_FIRST(&o->clients);
+    while (c && c->ctx != done_ctx)
+        c = LIST_NEXT(c, link);
+    const bool waited = c != NULL;
+    if (waited) {
+        unlist_client(c);
+        c->is_cancelled = true;
+        kap_arrivals_close_ticket(&o->arrivals, &c->ticket.points, false);
+    }
+    kap_unlock(&o->lock);
+    return waited;
+}
+
+static void answer_client(struct kap_order *o, struct order_client *c)
+{
+    kap_lock(&o->lock);
+    unlist_client(c);
+    kap_unlock(&o->lock);
+    const bool is_confirmed = !c->is_refused && !c->is_cancelled;
+    o->refused += !is_confirmed;
+    close_ticket(o, &c->ticket.points, is_confirmed);
+    if (!c->is_cancelled)
+        c->done(c->ctx, is_confirmed ? KAP_OK : KAP_ETIMEOUT, NOT_COMMITTED);
+    kap_free(c);
+}
+
 void order_answer(struct kap_order *o, struct order_write *w, bool is_committed)
 {
     struct order_client *c = w->client;
@@ -96,12 +134,8 @@ void order_answer(struct kap_order *o, struct order_write *w, bool is_committed)
     write_free(w);
     if (c && !is_committed)
         c->is_refused = true;
-    if (!c || --c->left > 0)
-        return;
-    o->refused += c->is_refused;
-    close_ticket(o, &c->ticket.points, !c->is_refused);
-    c->done(c->ctx, c->is_refused ? KAP_ETIMEOUT : KAP_OK, NOT_COMMITTED);
-    kap_free(c);
+    if (c && --c->left == 0)
+        answer_client(o, c);
 }
 
 void order_propose_all(void *order)
@@ -182,6 +216,34 @@ int64_t order_read_change(struct kap_str bytes)
     return bytes.n && bytes.p[0] == ORDER_CHANGE && order_read_write(bytes, &w) ? w.now_ns : 0;
 }
 
+void order_propose_notice(void *order, struct kap_notice notice)
+{
+    struct kap_order *o = order;
+    const char kind = (char)('0' + notice.kind);
+    const struct kap_write head = { .db = notice.subject,
+                                    .rp = kap_strn(&kind, 1),
+                                    .now_ns = kap_clock_wall(o->opts.clock) };
+    kap_lock(&o->lock);
+    if (!o->is_stopping) {
+        struct order_write *w = KAP_NEW(struct order_write);
+        w->w.patience_ns = NOTICE_NS;
+        put_head(&w->bytes, ORDER_NOTICE, &head);
+        add_write(o, w);
+    }
+    kap_unlock(&o->lock);
+}
+
+bool order_apply_notice(struct kap_order *o, struct kap_str bytes, int64_t clock_ns)
+{
+    struct kap_write w;
+    if (!bytes.n || bytes.p[0] != ORDER_NOTICE)
+        return false;
+    const int kind = order_read_write(bytes, &w) && w.rp.n == 1 ? w.rp.p[0] - '0' : -1;
+    if (kind >= 0 && kind < KAP_NOTICE_KINDS)
+        kap_engine_apply_notice(o->opts.engine, (struct kap_notice){ (enum kap_notice_kind)kind, w.db }, clock_ns);
+    return true;
+}
+
 /* ---- parsed points ---- */
 
 /* The next entry has the first points of the batch, which loses them. */
@@ -244,6 +306,9 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
         refusal = (struct refusal){ KAP_ESTATE, "this member is stopping: try another one" };
     if (refusal.status == KAP_OK)
         mark_writes(o, &c->ticket, first);
+    c->is_listed = refusal.status == KAP_OK && how->patience_ns;
+    if (c->is_listed)
+        LIST_INSERT_HEAD(&o->clients, c, link);
     for (struct order_write *next; first; first = next) {
         next = first->next;
         if (refusal.status != KAP_OK)

@@ -25,6 +25,9 @@ const char *kap_order_get_refusal(struct kap_order *o, struct kap_str database);
 /* Takes input that was parsed with kap_write.is_ordered. `must_be_taken`: its client does not repeat writes. */
 void kap_order_send_input(struct kap_order *o, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done,
                           kap_has_left_fn has_left, void *done_ctx);
+/* True: `done` was still to be called for that `done_ctx`, and will not be. The write may be committed all the same, and its
+ * repetition counts once. Not for writes that must be taken. */
+bool kap_order_cancel_wait(struct kap_order *o, const void *done_ctx);
 /* For line protocol with times in nanoseconds, whose sender gets no answer. KAP_ELIMIT: too many lines wait, and
  * `may_wait` is false. */
 enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write *w, bool may_wait,

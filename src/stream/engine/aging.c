@@ -7,8 +7,13 @@
 
 #define SHORTEST_STEP_NS (100 * KAP_MS)
 
+static void age_groups(struct kap_task *t)
+{
+    kap_shard_age_groups(t->shard, t->worker->engine->limits.forget_groups_ns > 0);
+}
+
 /* Only this worker removes its tasks, so they stay while it ages them. */
-static void age_tasks(struct kap_worker *w, bool forget)
+static void age_tasks(struct kap_worker *w, void (*age)(struct kap_task *t))
 {
     struct kap_engine *e = w->engine;
     size_t n = 0, i = 0;
@@ -24,7 +29,7 @@ static void age_tasks(struct kap_worker *w, bool forget)
     for (i = 0; i < n; i++) {
         struct kap_shard *s = own[i]->shard, *lane;
         bool failed = false;
-        kap_shard_age_groups(s, forget);
+        age(own[i]);
         for (unsigned k = 0; !failed && (lane = kap_lane(s, k)); k++)
             failed = kap_lane_failed(lane);
         if (failed)
@@ -39,10 +44,15 @@ int64_t kap_worker_age_groups(struct kap_worker *w)
     const int64_t forget_ns = w->engine->limits.forget_groups_ns;
     const int64_t silent_ns = forget_ns > 0 ? forget_ns : KAP_SILENT_GROUPS_HOURS * KAP_HOUR;
     const int64_t step_ns = KAP_MAX(silent_ns / KAP_SILENCE_STEPS, SHORTEST_STEP_NS);
-    const int64_t now_ns = kap_clock_mono(w->engine->clock), passed_ns = now_ns - w->aged_ns;
-    if (passed_ns < step_ns)
-        return step_ns - passed_ns;
-    w->aged_ns = now_ns;
-    age_tasks(w, forget_ns > 0);
-    return step_ns;
+    const int64_t now_ns = kap_clock_mono(w->engine->clock);
+    if (now_ns - w->aged_ns >= step_ns) {
+        w->aged_ns = now_ns;
+        age_tasks(w, age_groups);
+    }
+    if (now_ns - w->swept_ns >= KAP_MINUTE) {
+        w->swept_ns = now_ns;
+        kap_budget_measure_process(w->engine);
+        age_tasks(w, kap_budget_sweep_groups);
+    }
+    return KAP_MIN(w->aged_ns + step_ns, w->swept_ns + KAP_MINUTE) - now_ns;
 }

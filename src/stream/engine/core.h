@@ -94,6 +94,15 @@ struct kap_tap {
 
 enum kap_task_state { KAP_TASK_RUNNING, KAP_TASK_FAILED, KAP_TASK_STOPPING };
 
+struct kap_task_budget {               /* budget.c; the worker's own */
+    size_t most_groups;                /* while the process is short of memory; else 0 */
+    const struct kap_sym *tag;         /* whose new values were refused; NULL: the measurement */
+    const struct kap_sym *sampled_tag; /* the same for the latest group that was examined */
+    size_t votes;                      /* for `tag` */
+    int64_t report_at_ns, sweep_at_ns; /* monotonic */
+    unsigned sweeps_left;
+};
+
 struct kap_task { /* a running task, or a tap */
     struct kap_str id;
     struct kap_str run;
@@ -108,6 +117,7 @@ struct kap_task { /* a running task, or a tap */
     uint64_t seq; /* order of starts */
     struct kap_ingress_db **ingress_dbs;
     size_t ningress_dbs;
+    bool has_left;  /* It no longer counts among their users. */
     int64_t *bases; /* ingress counts at the start: see tasks.c */
     size_t nbases;
     bool all_names; /* some from() takes any measurement */
@@ -127,6 +137,7 @@ struct kap_task { /* a running task, or a tap */
     struct kap_task *next_by_task;
     uint32_t first_point, last_point, npoints;
     bool has_points;
+    struct kap_task_budget budget;
 };
 
 /* ---- workers ---- */
@@ -184,7 +195,9 @@ struct kap_worker {
     struct kap_index *index;
     bool quiet; /* no message has come for a while */
     int64_t last_message_ns;
-    int64_t aged_ns; /* monotonic: when the groups of its tasks were aged last */
+    int64_t aged_ns;                     /* monotonic: when the groups of its tasks were aged last */
+    int64_t swept_ns;                    /* the same for kap_budget_sweep_groups() */
+    uint32_t new_groups, charged_groups; /* that its tasks have asked for; and that count when lanes last ran for it */
     uint32_t version;
     struct kap_route *routes;
     uint32_t nroutes;
@@ -234,6 +247,8 @@ struct kap_engine {
     const struct kap_services *services;
     struct kap_engine_limits limits;
     struct kap_series_cache *cache;
+    struct kap_notices *notices;
+    _Atomic size_t resident_bytes; /* of the process, when it was last measured */
 
     kap_mutex ingress_dbs_lock;
     struct kap_map *ingress_dbs; /* by "db\0rp" */
@@ -337,6 +352,15 @@ bool kap_already_read(const struct kap_worker *w, const struct kap_branch *b, si
 
 /* aging.c: on the worker, between two messages. Returns the time until the next call. */
 int64_t kap_worker_age_groups(struct kap_worker *w);
+
+/* notices.c */
+int64_t kap_task_find_refused_write(void *task, int64_t until_ns); /* see kap_node_find_refused_write() */
+
+/* budget.c: all on a worker */
+void kap_budget_measure_process(struct kap_engine *e);
+bool kap_budget_admit_group(void *task, const struct kap_group *g); /* see kap_node_admit_group() */
+/* Once a minute, between two messages: a task that has refused groups deletes silent ones. */
+void kap_budget_sweep_groups(struct kap_task *t);
 
 /* index.c: all on the worker */
 struct kap_index *kap_index_new(void);

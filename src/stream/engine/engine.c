@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/processors.h"
 #include "base/stopping.h"
+#include "stream/engine/notices.h"
 
 #include <stdatomic.h>
 
@@ -15,15 +16,23 @@ static const struct kap_engine_limits default_limits = {
     .max_names = 4u << 20,
 };
 
+/* A series with its routes takes about 512 bytes, and the cache may have an eighth of the memory. With 1 GiB it holds the series
+ * of 5,000 Telegraf hosts. More of them cost time, and change no result. */
+static size_t choose_max_series(size_t process_bytes)
+{
+    return process_bytes ? KAP_MIN(process_bytes / 8 / 512, default_limits.max_series) : default_limits.max_series;
+}
+
 static struct kap_engine_limits limits_of(const struct kap_engine_limits *l)
 {
     return (struct kap_engine_limits){
         .queue_bytes = l->queue_bytes ? l->queue_bytes : default_limits.queue_bytes,
         .loop_bytes = l->loop_bytes ? l->loop_bytes : default_limits.loop_bytes,
         .held_bytes = l->held_bytes ? l->held_bytes : default_limits.held_bytes,
-        .max_series = l->max_series ? l->max_series : default_limits.max_series,
+        .max_series = l->max_series ? l->max_series : choose_max_series(l->process_bytes),
         .max_measurements = l->max_measurements ? l->max_measurements : default_limits.max_measurements,
         .task_bytes = l->task_bytes,
+        .process_bytes = l->process_bytes,
         .forget_groups_ns = l->forget_groups_ns,
         .max_names = l->max_names ? l->max_names : default_limits.max_names,
     };
@@ -41,6 +50,7 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
     e->cache = kap_series_cache_new(e->limits.max_series, &hooks);
     kap_series_limit_names(e->cache, e->limits.max_names);
     e->ingress_dbs = kap_map_new();
+    e->notices = kap_notices_new();
     e->tasks = kap_map_new();
     e->holds.measurements = kap_map_new();
     e->taps = kap_map_new();
@@ -96,6 +106,7 @@ void kap_engine_free(struct kap_engine *e)
     }
     kap_series_cache_free(e->cache);
     free_entrances(e);
+    kap_notices_free(e->notices);
     kap_map_free(e->tasks);
     kap_map_free(e->taps);
     kap_map_free(e->holds.measurements);

@@ -35,7 +35,8 @@ struct kap_engine_limits {   /* 0: the default */
     size_t held_bytes;       /* of held points that the input log lacks (256 MiB) */
     size_t max_series;       /* in the series cache; the least used leave it, nothing else happens (1,048,576) */
     size_t max_measurements; /* ingress counters; further measurements share one, named "" (100,000) */
-    size_t task_bytes;       /* that a task may hold before it is ended (no limit) */
+    size_t task_bytes;       /* from which a task refuses new groups; at twice as many it is ended (no limit) */
+    size_t process_bytes;    /* that the process may use: see budget.c (no limit) */
     size_t max_names;        /* distinct measurement, tag and field names in the process (4,194,304) */
     int64_t forget_groups_ns; /* groups without data for so long are deleted (never) */
 };

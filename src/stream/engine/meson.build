@@ -1,6 +1,7 @@
 sources += files(
     'aging.c',
     'already_read.c',
+    'budget.c',
     'by_task.c',
     'catch_up.c',
     'each_series.c',
@@ -11,6 +12,7 @@ sources += files(
     'index.c',
     'input.c',
     'lane_workers.c',
+    'notices.c',
     'ordered.c',
     'outputs.c',
     'past_input.c',

@@ -334,10 +334,8 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
     struct kap_held held = opts->held;
     KAP_TRY(open_task(e, opts, &held, &t, err));
     set_bases(e, t);
-    if (t->shard) {
+    if (t->shard)
         t->shard->entered = entered;
-        t->shard->entered_ctx = t;
-    }
     t->started_ns = kap_engine_position(e);
     t->worker = idlest(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
@@ -359,9 +357,9 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
 
 static void leave(struct kap_engine *e, struct kap_task *t)
 {
-    for (size_t i = 0; i < t->ningress_dbs; i++)
+    for (size_t i = 0; i < t->ningress_dbs && !t->has_left; i++)
         kap_ingress_db_use(e, t->ingress_dbs[i], t->worker->number, -1);
-    t->ningress_dbs = 0;
+    t->has_left = true;
     atomic_fetch_sub(&t->worker->ntasks, 1);
 }
 

@@ -22,7 +22,10 @@
 
 /* A worker that makes no progress for so long ends the process. One step of a node may be a fit over a large window. */
 enum { FATAL_S = 60 };
-enum { POINTS_AHEAD = 24 };
+enum { POINTS_AHEAD = 24, SERIES_A_MEASUREMENT = 4096 };
+enum {
+    UNCHARGED_GROUPS = 256
+}; /* New groups take their memory only when their lanes run, and budgets have to see it. */
 
 /* A host's write has a point or two for each task, and to load a task into the processor's caches costs more than these points.
  * So a worker with many tasks sleeps after a write until several more have arrived. Any other message wakes it. */
@@ -288,9 +291,21 @@ static uint8_t lane_number(const struct kap_branch *b, const struct kap_group *g
     return b->shard ? kap_lane_number(b->shard, g) : 0;
 }
 
+/* A refused group is released. */
+static bool admit_group(const struct kap_branch *b, struct kap_group *g)
+{
+    if (!g || kap_node_admit_group(b->node, g))
+        return true;
+    kap_group_unref(b->shard->groups, g);
+    return false;
+}
+
+/* The route stays stale if a task refuses its group, so that the next point asks again. */
 static void make_route(struct kap_worker *w, struct kap_route *r, const struct kap_series *s)
 {
-    drop_targets(r);
+    struct kap_route former = *r; /* It keeps its groups known, and points that wait may refer to them. */
+    *r = (struct kap_route){ 0 };
+    bool is_refused = false;
     struct kap_branch **found;
     const size_t n = kap_index_candidates(w->index, s, &found);
     struct kap_target *targets = n > 1 ? KAP_ARRAY(struct kap_target, n) : &r->one;
@@ -300,6 +315,10 @@ static void make_route(struct kap_worker *w, struct kap_route *r, const struct k
         const enum kap_wanted wanted = wants(found[i], s, &group);
         if (wanted == KAP_UNWANTED)
             continue;
+        if (!admit_group(found[i], group)) {
+            is_refused = true;
+            continue;
+        }
         targets[wanting++] = (struct kap_target){
             .branch = found[i], .group = group, .decided = wanted == KAP_WANTED, .lane = lane_number(found[i], group)
         };
@@ -313,7 +332,8 @@ static void make_route(struct kap_worker *w, struct kap_route *r, const struct k
         kap_free(targets);
     }
     r->one.n = wanting;
-    r->one.version = w->version;
+    r->one.version = is_refused ? 0 : w->version;
+    drop_targets(&former);
 }
 
 void kap_worker_forget_series(struct kap_worker *w, uint32_t id)
@@ -321,6 +341,8 @@ void kap_worker_forget_series(struct kap_worker *w, uint32_t id)
     if (id < w->nroutes)
         drop_targets(&w->routes[id]);
 }
+
+static void run_lanes(struct kap_worker *w);
 
 static struct kap_route *route_of(struct kap_worker *w, const struct kap_line_point *p)
 {
@@ -331,8 +353,16 @@ static struct kap_route *route_of(struct kap_worker *w, const struct kap_line_po
         w->nroutes = cap;
     }
     struct kap_route *r = &w->routes[p->series_id];
-    if (r->one.version != w->version)
-        make_route(w, r, p->series);
+    if (r->one.version == w->version)
+        return r;
+    if (w->new_groups - w->charged_groups >= UNCHARGED_GROUPS) {
+        w->charged_groups = w->new_groups;
+        run_lanes(w);
+    }
+    if (p->series_id % SERIES_A_MEASUREMENT ==
+        SERIES_A_MEASUREMENT - 1) /* Series take memory without new groups too. */
+        kap_budget_measure_process(w->engine);
+    make_route(w, r, p->series);
     return r;
 }
 
@@ -419,7 +449,7 @@ static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct
     struct kap_target to = { .branch = b };
     const struct kap_series *s = batch->points[i].series;
     const enum kap_wanted wanted = may_want(b, s) ? wants(b, s, &to.group) : KAP_UNWANTED;
-    if (wanted == KAP_UNWANTED)
+    if (wanted == KAP_UNWANTED || !admit_group(b, to.group))
         return;
     to.decided = wanted == KAP_WANTED;
     struct kap_line_room room;
@@ -533,7 +563,7 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
     kap_already_read_expire(w, in->began_ns);
     for (size_t i = 0; i < b->n;) {
         const struct kap_route *r = route_of(w, &b->points[i]);
-        if (r->one.n == 1 && is_of_latest_task(&w->by_task, r->one.branch) && !w->reads) {
+        if (r->one.n == 1 && is_of_latest_task(&w->by_task, r->one.branch) && !w->reads && r->one.version) {
             i = continue_task(w, b, i);
             continue;
         }
@@ -591,6 +621,9 @@ static void call_in(void *ctx)
 
 void kap_worker_attach_task(struct kap_task *t)
 {
+    t->shard->engine_task = t;
+    t->shard->admit_group = kap_budget_admit_group;
+    t->shard->find_refused_write = kap_task_find_refused_write;
     t->shard->timers_ctx = t;
     t->shard->timers_moved = shard_timers_moved;
     kap_shard_attach(t->shard, call_in, t);
@@ -634,6 +667,7 @@ void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t)
     out_of_timers(w, t);
     if (t->shard) {
         t->shard->timers_moved = NULL;
+        t->shard->admit_group = NULL;
         kap_shard_attach(t->shard, NULL, NULL);
     }
     w->version++;
@@ -714,7 +748,7 @@ enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, uns
     w->number = number;
     w->tail = &w->head;
     w->version = 1;
-    w->aged_ns = kap_clock_mono(e->clock);
+    w->aged_ns = w->swept_ns = kap_clock_mono(e->clock);
     w->index = kap_index_new();
     kap_by_task_init(&w->by_task);
     kap_heap_init(&w->timers, timer_cmp, timer_moved);

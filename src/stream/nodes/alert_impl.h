@@ -209,6 +209,7 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
 /* Follows the alert table if that has ended the alert, as it does for a user. Call it before a message is evaluated. */
 void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, const struct kap_alert_subject *sub,
                       int64_t time_ns);
+bool alert_has_open(void *state, void *gs, struct kap_group *kg);
 bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in);
 
 /* alert_doubt.c */

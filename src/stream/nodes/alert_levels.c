@@ -494,16 +494,26 @@ static void note_open(void *ctx, const struct group *state)
         *last_ns = KAP_MAX(*last_ns, state->alerted->last_ns);
 }
 
+/* The time of the latest event among the group's open alerts; INT64_MIN: none is open. */
+static int64_t find_last_open(struct state *s, struct group *g, struct kap_group *kg)
+{
+    int64_t last_ns = INT64_MIN;
+    note_open(&last_ns, g);
+    alert_ids_each(s, g, kg, note_open, &last_ns);
+    return last_ns;
+}
+
+bool alert_has_open(void *state, void *gs, struct kap_group *kg)
+{
+    return find_last_open(state, gs, kg) != INT64_MIN;
+}
+
 /* No message of the group will end its alerts. */
 bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in)
 {
     struct state *s = state;
     const struct kap_services *sv = kap_node_services(n);
-    int64_t last_ns = INT64_MIN;
-    if (gs) {
-        note_open(&last_ns, gs);
-        alert_ids_each(s, gs, kg, note_open, &last_ns);
-    }
+    const int64_t last_ns = gs ? find_last_open(s, gs, kg) : INT64_MIN;
     if (sv->alert_end_group) {
         if (!s->compiled)
             alert_make_ready(n, s);

@@ -300,6 +300,7 @@ const struct kap_node_run alert_run = {
     .group_open = alert_group_open,
     .group_close = alert_group_close,
     .delete_group = alert_delete_group,
+    .has_open_alert = alert_has_open,
     .point = point,
     .rows = rows,
     .begin = begin,

@@ -1,6 +1,7 @@
 /* deadman(threshold, interval, conditions..): an alert when a node emits no more than `threshold` points per interval.
  * Short for |stats(interval).align()|derivative('emitted').unit(interval).nonNegative()|alert().crit(..). */
 #include "base/duration.h"
+#include "stream/nodes/deadman_excuse.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/stats.h"
 #include "stream/runtime/util.h"
@@ -106,6 +107,7 @@ static enum kap_status expand(struct kap_graph_node *parent, const struct kap_ar
     KAP_TRY(rate->type->args(rate->config, rate, parent->graph->arena, &field, 1, err));
     KAP_TRY(set(rate, "unit", value(kap_value_dur(interval_ns)), false, err));
     KAP_TRY(set(rate, "nonNegative", field, true, err));
+    kap_derivative_set_low_rate(rate, args[0].value.f);
     return add_alert(rate, parent, args[0].value.f, interval_ns, args + 2, nargs - 2, ret, err);
 }
 

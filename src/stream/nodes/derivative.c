@@ -1,4 +1,5 @@
 #include "stream/runtime/columns.h"
+#include "stream/nodes/deadman_excuse.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
 #include "stream/nodes/state_tracking.h"
@@ -11,6 +12,7 @@ struct config {
     struct kap_str field, as;
     int64_t unit_ns;
     bool non_negative, across_batches;
+    double low_rate; /* the threshold of its deadman */
 };
 
 struct state {
@@ -20,6 +22,7 @@ struct state {
     int64_t stats_ns; /* below a stats node: its interval; else 0 */
     bool goes_on;     /* below one: there was no pause before what was loaded */
     bool of_batches;
+    struct kap_excuse excuse;
 };
 
 struct group {
@@ -30,6 +33,17 @@ struct group {
 };
 
 enum { SNAPSHOT_VERSION = 2 }; /* 1 did not know late points */
+enum { EXCUSED_VERSION = 3 };  /* only while writes were refused in the present interval: the time of that follows */
+
+void kap_derivative_set_low_rate(struct kap_graph_node *derivative, double rate)
+{
+    ((struct config *)derivative->config)->low_rate = rate;
+}
+
+static bool feeds_only_alert(const struct kap_graph_node *node)
+{
+    return node->nchildren == 1 && strcmp(node->children[0]->type->kind, "alert") == 0;
+}
 
 static enum kap_status open_derivative(struct kap_node *n, void *state, struct kap_error *err)
 {
@@ -38,13 +52,16 @@ static enum kap_status open_derivative(struct kap_node *n, void *state, struct k
     s->field = kap_sym(s->cfg->field);
     s->as = kap_sym(s->cfg->as);
     s->stats_ns = kap_stats_interval(kap_node_graph(n)->parents[0]);
+    s->excuse.interval_ns = feeds_only_alert(kap_node_graph(n)) ? s->stats_ns : 0;
     s->of_batches = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
     return KAP_OK;
 }
 
 static void close_derivative(struct kap_node *n, void *state)
 {
-    kap_field_buf_done(&((struct state *)state)->fields);
+    struct state *s = state;
+    kap_excuse_end_problem(&s->excuse, n);
+    kap_field_buf_done(&s->fields);
 }
 
 /* A counter's value that comes late is no fall. Those behind it that are late as well follow it: they were held up, or the clock was
@@ -109,6 +126,8 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
     struct state *s = state;
     double v;
     if (!rate_of_point(n, s, gs, p, &v))
+        return;
+    if (s->excuse.interval_ns && kap_excuse_withholds_rate(&s->excuse, n, p->time_ns, v <= s->cfg->low_rate))
         return;
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
     kap_field_buf_set(&s->fields, s->as, kap_value_f(v));
@@ -186,9 +205,12 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
     const struct group *g = gs;
     if (kg ? !g->has : ((const struct state *)state)->stats_ns == 0)
         return;
-    struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
+    const int64_t refused_ns = kg ? 0 : kap_excuse_find_unreported(&((const struct state *)state)->excuse, n);
+    struct kap_snap w = kap_snap_writer(out, refused_ns ? EXCUSED_VERSION : SNAPSHOT_VERSION);
     if (!kg) {
         kap_snap_i64(&w, kap_node_now(n));
+        if (refused_ns)
+            kap_snap_i64(&w, refused_ns);
         return;
     }
     kap_snap_f64(&w, g->value);
@@ -204,9 +226,11 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     struct state *s = state;
     struct group *g = gs;
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader_since(&r, data, 1, SNAPSHOT_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, 1, EXCUSED_VERSION, err));
     if (!kg) {
         const int64_t saved_ns = kap_snap_get_i64(&r);
+        const int64_t refused_ns = r.version == EXCUSED_VERSION ? kap_snap_get_i64(&r) : 0;
+        s->excuse.refused_ns = refused_ns > 0 ? refused_ns : 0;
         s->goes_on = s->stats_ns && kap_stats_go_on(n, kap_node_graph(n)->parents[0], saved_ns);
         return kap_snap_end(&r, err);
     }

@@ -227,7 +227,8 @@ static inline void take(struct kap_node *n, struct state *s, const struct kap_po
         return;
     }
     q.group = group_of(n, s, p);
-    kap_emit_point(n, &q);
+    if (kap_node_admit_group(n, q.group))
+        kap_emit_point(n, &q);
     kap_group_unref(kap_node_groups(n), q.group);
 }
 

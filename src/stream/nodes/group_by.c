@@ -66,7 +66,8 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
     const struct kap_dims d = dims_of(state, p->group, p->tags);
     struct kap_point q = *p;
     q.group = kap_groups_get(kap_node_groups(n), &d, p->name, p->tags);
-    kap_emit_point(n, &q);
+    if (kap_node_admit_group(n, q.group))
+        kap_emit_point(n, &q);
     kap_group_unref(kap_node_groups(n), q.group);
 }
 
@@ -115,6 +116,10 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
     struct state *s = state;
     const struct kap_dims d = dims_of(s, s->begin.group, p->tags);
     struct kap_group *g = kap_groups_get(kap_node_groups(n), &d, s->begin.name, p->tags);
+    if (!kap_node_admit_group(n, g)) {
+        kap_group_unref(kap_node_groups(n), g);
+        return;
+    }
     struct held *h = kap_map_get(s->held, key_of(&g));
     if (!h) {
         h = KAP_NEW(struct held);

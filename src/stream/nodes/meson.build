@@ -22,6 +22,7 @@ sources += files(
     'count.c',
     'cumulative_sum.c',
     'deadman.c',
+    'deadman_excuse.c',
     'default.c',
     'delete.c',
     'derivative.c',

@@ -388,7 +388,8 @@ void kap_shard_block(struct kap_shard *s, struct kap_node *to, const struct kap_
         b->points[i].group = g;
         batch.points[i] = &b->points[i];
     }
-    kap_shard_batch(s, to, &batch);
+    if (kap_node_admit_group(to, g))
+        kap_shard_batch(s, to, &batch);
     for (size_t i = 0; i < b->n; i++)
         b->points[i].group = NULL;
     kap_group_unref(s->groups, g);

@@ -371,7 +371,7 @@ void kap_node_set_cardinality(struct kap_node *n, int64_t groups)
     kap_counter_add(&n->cardinality, groups - kap_counter_get(&n->cardinality));
 }
 
-static int64_t held_bytes(const struct kap_shard *s)
+int64_t kap_shard_count_bytes(const struct kap_shard *s)
 {
     int64_t bytes = 0;
     const struct kap_shard *lane;
@@ -385,10 +385,25 @@ void kap_node_charge(struct kap_node *n, int64_t bytes)
     const struct kap_shard *s = n->shard->first;
     kap_counter_add(&n->bytes, bytes);
     kap_counter_add(&n->shard->bytes, bytes);
-    const int64_t held = bytes > 0 && s->budget_bytes ? held_bytes(s) : 0;
-    if (held > s->budget_bytes)
-        kap_node_fail(n, "the task holds %lld bytes, which is more than its memory budget of %lld", (long long)held,
-                      (long long)s->budget_bytes);
+    const int64_t held = bytes > 0 && s->budget_bytes ? kap_shard_count_bytes(s) : 0;
+    if (held - s->budget_bytes > s->budget_bytes)
+        kap_node_fail(n, "the task holds %lld bytes, which is more than twice its memory budget of %lld",
+                      (long long)held, (long long)s->budget_bytes);
+}
+
+bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g)
+{
+    const struct kap_shard *s = n->shard->first;
+    if (g->refs > 1 || !s->admit_group || s->admit_group(s->engine_task, g))
+        return true;
+    kap_node_note_dropped(n, 1, "its group is new, and the task has no memory for it");
+    return false;
+}
+
+int64_t kap_node_find_refused_write(const struct kap_node *n, int64_t until_ns)
+{
+    const struct kap_shard *s = n->shard->first;
+    return s->find_refused_write ? s->find_refused_write(s->engine_task, until_ns) : 0;
 }
 
 static struct kap_str timer_key(const uint64_t *id)

@@ -152,6 +152,8 @@ struct kap_node_run {
     /* True: the run time closes and forgets the group's state here. False: it stays, as another parent still has the
      * group. NULL: just passed on. */
     bool (*delete_group)(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in);
+    /* True: deleting the group would end an alert. NULL: never. */
+    bool (*has_open_alert)(void *state, void *gs, struct kap_group *g);
     /* A finite stream (replay) has ended on parent `in`: emit what is held back. The run time passes it on when all
      * parents are done. */
     void (*finish)(struct kap_node *n, void *state, int in);
@@ -328,5 +330,11 @@ void kap_node_wake(struct kap_node *n);
 /* No other task needs this thread: it belongs to a replay or a test, or the task is being stopped. The node may
  * wait. */
 bool kap_node_alone(const struct kap_node *n);
+
+/* For a group that the node has just got from kap_groups_get(). False: it is new, and the task has no memory for it. Its message is
+ * then counted, and must be dropped. Not for nodes that are `per_group`. */
+bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g);
+/* The latest time up to `until_ns` at which writes to a database of the task were refused for overload; 0: none is known. */
+int64_t kap_node_find_refused_write(const struct kap_node *n, int64_t until_ns);
 
 #endif

@@ -139,7 +139,7 @@ struct kap_shard {
     int64_t child_ns;                         /* what the children of the node that is being timed took */
     int64_t turn_began_ns, turn_began_cpu_ns; /* while timing */
     kap_counter bytes;                        /* charged to these nodes */
-    int64_t budget_bytes;                     /* how much may be charged to the task (0: any); of the first */
+    int64_t budget_bytes;                     /* see kap_engine_limits.task_bytes (0: none); of the first */
     struct kap_arena *scratch;
     struct kap_groups *groups;
     const struct kap_services *services;
@@ -154,7 +154,10 @@ struct kap_shard {
     void *timers_ctx;
     /* Points that came for the stream node, where an index keeps them from it; NULL: they pass it. */
     int64_t (*entered)(void *ctx);
-    void *entered_ctx;
+    /* See the functions of these names in node.h. Of the first; NULL: no engine runs the shard. */
+    bool (*admit_group)(void *ctx, const struct kap_group *g);
+    int64_t (*find_refused_write)(void *ctx, int64_t until_ns);
+    void *engine_task;         /* the `ctx` of these three */
     uint32_t first_groups;     /* their number when silent ones were first looked for */
     kap_counter silent_groups; /* see struct kap_task_stats */
     struct kap_error *failure; /* the first of kap_node_fail(); NULL until then */
@@ -179,6 +182,8 @@ void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, 
 /* Closes all groups and nodes, children first. NULL is fine. */
 void kap_shard_free(struct kap_shard *s);
 struct kap_node *kap_shard_node(struct kap_shard *s, const char *name); /* NULL: none of that name */
+
+int64_t kap_shard_count_bytes(const struct kap_shard *s); /* that are charged to it and its lanes */
 
 /* The group at that place in the order; NULL: a hole. */
 static inline struct kap_group_state *kap_node_at(const struct kap_node *n, uint32_t place)

@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "stream/runtime/lanes.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
@@ -12,7 +13,7 @@
  * no new series: none of their points is old then. */
 #define SILENT_NS (24 * KAP_HOUR)
 #define SWEEP_NS KAP_HOUR
-enum { SERIES_MAX = 1 << 18, FIRST_SLOTS = 8 };
+enum { SERIES_MIN = 512, SERIES_MAX = 1 << 18, FIRST_SLOTS = 8 };
 
 struct entry {
     uint64_t key;
@@ -99,16 +100,25 @@ static struct entry *add(struct kap_node *n, struct table *t, struct entry e)
     return append_entry(t, e);
 }
 
+/* A tag with ever new values also fills the tables of tasks that do not group by it. They must leave the memory to the groups. */
+static bool may_grow(const struct kap_node *n, const struct table *t)
+{
+    const int64_t budget_bytes = n->shard->first->budget_bytes;
+    if (budget_bytes && kap_shard_count_bytes(n->shard->first) + (int64_t)count_bytes(t->slots) > budget_bytes / 2)
+        return false;
+    return t->n < SERIES_MAX && !kap_problem_is_open(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
+}
+
 static bool has_room(struct kap_node *n, struct table *t)
 {
-    if (t->n < SERIES_MAX)
+    if (t->n < t->slots / 2 || t->n < SERIES_MIN || may_grow(n, t))
         return true;
     const int64_t now_ns = kap_node_now(n);
     if (now_ns < t->swept_ns || now_ns - t->swept_ns >= SWEEP_NS) {
         t->swept_ns = now_ns;
         rebuild(n, t, t->slots, now_ns - SILENT_NS);
     }
-    return t->n < SERIES_MAX;
+    return t->n < t->slots / 2;
 }
 
 /* --- points --- */

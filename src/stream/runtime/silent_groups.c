@@ -7,24 +7,55 @@
 enum { REPORTED_MIN = 1000, GROWTH_MIN = 100 };
 enum use { UNUSED, SILENT, ACTIVE }; /* of a group; the highest one of all nodes counts */
 
-static void age(struct kap_node *n, uint8_t *uses)
+struct counter { /* A byte of kap_node.silences has two counters of four bits. */
+    unsigned shift, steps;
+};
+static const struct counter aging = { 0, KAP_SILENCE_STEPS }, sweeping = { 4, KAP_SWEEP_STEPS };
+
+static bool is_silent(uint8_t silence, struct counter c)
+{
+    return ((unsigned)silence >> c.shift & 15) > c.steps;
+}
+
+static void age(struct kap_node *n, struct counter c, uint8_t *uses)
 {
     for (uint32_t i = 0; i < n->norder; i++) {
         const struct kap_group_state *gs = kap_node_at(n, i);
         if (!gs)
             continue;
         uint8_t *silence = &n->silences[gs->group->index], *use = &uses[gs->group->index];
-        *silence = (uint8_t)KAP_MIN(*silence + 1, KAP_SILENCE_STEPS + 1);
-        *use = KAP_MAX(*use, *silence > KAP_SILENCE_STEPS ? SILENT : ACTIVE);
+        if (!is_silent(*silence, c))
+            *silence = (uint8_t)(*silence + (1u << c.shift));
+        *use = KAP_MAX(*use, is_silent(*silence, c) ? SILENT : ACTIVE);
     }
 }
 
+/* Returns the use of each group, by its index. The caller frees the array. */
+static uint8_t *age_all(struct kap_shard *s, struct counter c)
+{
+    uint8_t *uses = KAP_ARRAY(uint8_t, kap_groups_limit(s->groups) + 1);
+    struct kap_shard *lane;
+    for (unsigned k = 0; (lane = kap_lane(s, k)); k++)
+        for (size_t i = 0; i < s->n; i++)
+            age(&lane->nodes[i], c, uses);
+    return uses;
+}
+
 /* By the index of the groups, as a deletion may reorder the node's list. */
-static void delete_silent(struct kap_node *n, const uint8_t *uses, uint32_t limit)
+static void delete_silent(struct kap_node *n, struct counter c, const uint8_t *uses, uint32_t limit)
 {
     for (uint32_t i = 0; i < limit && i < n->nby_index; i++)
-        if (uses[i] == SILENT && n->by_index[i] && n->silences[i] > KAP_SILENCE_STEPS)
+        if (uses[i] == SILENT && n->by_index[i] && is_silent(n->silences[i], c))
             kap_shard_end_group(n->shard, n, n->by_index[i]->group);
+}
+
+static void delete_all_silent(struct kap_shard *s, struct counter c, const uint8_t *uses)
+{
+    const uint32_t limit = kap_groups_limit(s->groups);
+    struct kap_shard *lane;
+    for (size_t i = 0; i < s->n; i++) /* Parents come first, and a deletion does not leave its lane. */
+        for (unsigned k = 0; (lane = kap_lane(s, k)); k++)
+            delete_silent(&lane->nodes[i], c, uses, limit);
 }
 
 static void count_silent(struct kap_shard *s, const uint8_t *uses, uint32_t limit)
@@ -42,17 +73,36 @@ static void count_silent(struct kap_shard *s, const uint8_t *uses, uint32_t limi
 
 void kap_shard_age_groups(struct kap_shard *s, bool forget)
 {
-    const uint32_t limit = kap_groups_limit(s->groups);
-    KAP_AUTO_FREE uint8_t *uses = KAP_ARRAY(uint8_t, limit + 1);
+    KAP_AUTO_FREE uint8_t *uses = age_all(s, aging);
+    if (forget)
+        delete_all_silent(s, aging, uses);
+    else
+        count_silent(s, uses, kap_groups_limit(s->groups));
+}
+
+static bool is_named_by(const struct kap_group *g, const struct kap_sym *tag)
+{
+    const struct kap_str *value = tag ? kap_tags_get(g->tags, tag) : NULL;
+    return tag ? value && value->n > 0 : g->dims->by_name;
+}
+
+/* A stats node, which has `emitted`, exists to report the groups that are silent. */
+static void spare_groups(struct kap_node *n, const struct kap_sym *tag, uint8_t *uses)
+{
+    struct kap_group *g;
+    void *gs;
+    for (uint32_t i = 0; kap_node_next_group(n, &i, &g, &gs);)
+        if (uses[g->index] == SILENT && (!is_named_by(g, tag) || n->run->emitted ||
+                                         (n->run->has_open_alert && n->run->has_open_alert(n->state, gs, g))))
+            uses[g->index] = ACTIVE;
+}
+
+void kap_shard_sweep_groups(struct kap_shard *s, const struct kap_sym *tag)
+{
+    KAP_AUTO_FREE uint8_t *uses = age_all(s, sweeping);
     struct kap_shard *lane;
     for (unsigned k = 0; (lane = kap_lane(s, k)); k++)
         for (size_t i = 0; i < s->n; i++)
-            age(&lane->nodes[i], uses);
-    if (!forget) {
-        count_silent(s, uses, limit);
-        return;
-    }
-    for (size_t i = 0; i < s->n; i++) /* Parents come first, and a deletion does not leave its lane. */
-        for (unsigned k = 0; (lane = kap_lane(s, k)); k++)
-            delete_silent(&lane->nodes[i], uses, limit);
+            spare_groups(&lane->nodes[i], tag, uses);
+    delete_all_silent(s, sweeping, uses);
 }

@@ -41,7 +41,7 @@ void kap_node_watched(struct kap_node *n, const struct kap_graph_node *source)
     struct kap_node *stream = &s->nodes[source->index];
     if (!s->entered || source->nparents || source->edge != KAP_EDGE_STREAM)
         return;
-    const int64_t entered = s->entered(s->entered_ctx);
+    const int64_t entered = s->entered(s->engine_task);
     if (entered <= stream->watch->entered)
         return;
     const struct kap_dims none = { 0 };

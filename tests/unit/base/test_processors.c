@@ -1,6 +1,7 @@
 /* The processors of a process, with folders that are laid out as those of control groups are. */
 #include "storage/dir.h"
 
+#include "base/cgroup.h"
 #include "base/files.h"
 #include "base/processors.h"
 #include "base/random.h"
@@ -45,6 +46,21 @@ IN_FOLDER(a_quota_is_rounded_up)
         write_value(".", "cpu.max", cases[i].text);
         assert_int_equal(read_quota("0::/\n", "/", v2), cases[i].processors);
     }
+}
+
+IN_FOLDER(the_smallest_limit_on_memory_counts)
+{
+    write_value("pod", "memory.max", "8589934592\n");
+    write_value("pod/a", "memory.max", "max\n");
+    write_value("pod/a", "memory.limit_in_bytes", "4096\n");
+    (void)read_quota("0::/pod/a\n", "/", v2);
+    assert_int_equal(kap_read_memory_quota(test_dir), 8589934592);
+    write_value("pod/a", "memory.high", "1048576\n");
+    assert_int_equal(kap_read_memory_quota(test_dir), 1048576);
+    (void)read_quota("5:cpu:/\n4:memory:/pod/a\n", "/", "cgroup cgroup rw,memory");
+    assert_int_equal(kap_read_memory_quota(test_dir), 4096);
+    (void)read_quota("5:cpu:/pod/a\n", "/", v1);
+    assert_int_equal(kap_read_memory_quota(test_dir), UINT64_MAX);
 }
 
 IN_FOLDER(the_smallest_quota_of_nested_groups_counts)

@@ -231,7 +231,7 @@ TEST(it_may_fail_with_the_input_that_was_held)
     sem_post(&s->answers);
     wait_for_starts(s);
     assert_false(kap_engine_executing(s->engine, KAP_STR("a_slow")));
-    assert_true(shows(s, "a_slow", "more than its memory budget"));
+    assert_true(shows(s, "a_slow", "more than twice its memory budget"));
     finish(s);
 }
 

@@ -7,7 +7,7 @@
 
 TEST(ordinary_writes_find_room_beside_large_ones)
 {
-    struct kap_bodies *b = kap_bodies_new();
+    struct kap_bodies *b = kap_bodies_new(SIZE_MAX);
     struct kap_body_share large[4] = { 0 }, ordinary[40] = { 0 };
     size_t refused = 0, held = 0;
     for (size_t mib = 16; mib <= 320; mib += 16)
@@ -36,7 +36,7 @@ TEST(ordinary_writes_find_room_beside_large_ones)
 
 TEST(all_together_have_a_limit)
 {
-    struct kap_bodies *b = kap_bodies_new();
+    struct kap_bodies *b = kap_bodies_new(SIZE_MAX);
     struct kap_body_share *all = calloc(1000, sizeof *all);
     size_t n = 0;
     while (n < 1000 && kap_bodies_hold(b, &all[n], 8 * MIB))
@@ -46,6 +46,15 @@ TEST(all_together_have_a_limit)
     assert_true(kap_bodies_hold(b, &all[n], 8 * MIB));
     kap_bodies_free(b);
     free(all);
+}
+
+TEST(a_small_machine_gives_them_an_eighth_of_its_memory)
+{
+    struct kap_bodies *b = kap_bodies_new(1024 * MIB);
+    struct kap_body_share all[17] = { 0 };
+    for (size_t i = 0; i < KAP_COUNT(all); i++)
+        assert_int_equal(kap_bodies_hold(b, &all[i], 8 * MIB), i < 16);
+    kap_bodies_free(b);
 }
 
 int main(void)

@@ -412,7 +412,7 @@ TEST(test_a_failing_task)
     assert_int_equal(opened, closed);
 }
 
-TEST(test_a_task_that_holds_too_much_is_ended)
+TEST(test_a_task_that_holds_too_much_refuses_new_groups)
 {
     struct kap_error err;
     struct kap_engine *e = make(1, (struct kap_engine_limits){ .task_bytes = 8000 });
@@ -425,12 +425,10 @@ TEST(test_a_task_that_holds_too_much_is_ended)
     put(e, "rp", lines.p);
     put(e, "rp", "few v=1 1\n");
     kap_engine_drain(e);
-    assert_false(kap_engine_executing(e, KAP_STR("many")));
+    assert_true(kap_engine_executing(e, KAP_STR("many")));
     assert_true(kap_engine_executing(e, KAP_STR("few")));
     assert_in_range(seen[1], 1, 500);
     assert_int_equal(seen[2], 1);
-    KAP_AUTO_FREE char *error = kap_engine_task_error(e, KAP_STR("many"));
-    assert_non_null(strstr(error, "bytes, which is more than its memory budget of 8000"));
     kap_engine_free(e);
     assert_int_equal(opened, closed);
 }

@@ -389,7 +389,7 @@ TEST(a_memory_budget_ends_the_task_alone)
 {
     for (size_t k = 0; k < KAP_COUNT(settings); k++) {
         struct setting how = settings[k];
-        how.task_bytes = 300000;
+        how.task_bytes = 150000;
         struct kap_engine *e = make(how);
         start(e, 0, "s|window().periodCount(1000000).everyCount(1000000)|mean('v')|gather()", KAP_STR(""));
         start(e, 1, "s|eval(lambda: \"v\").as('x')|gather()", KAP_STR(""));
@@ -397,7 +397,7 @@ TEST(a_memory_budget_ends_the_task_alone)
             feed(e, i * LINES, (i + 1) * LINES);
         KAP_AUTO_FREE char *error = kap_engine_task_error(e, KAP_STR("0"));
         assert_non_null(strstr(error, "window2: the task holds 30"));
-        assert_non_null(strstr(error, "more than its memory budget of 300000"));
+        assert_non_null(strstr(error, "more than twice its memory budget of 150000"));
         assert_true(kap_engine_executing(e, KAP_STR("1")));
         kap_engine_free(e);
         for (size_t i = 0; i < TASKS_MAX; i++)

@@ -1,0 +1,140 @@
+/* Decides whether a task may have one more group. A task is *full* when it holds its own budget, or when it gains many groups
+ * while the process is short of memory. The resident size also counts what no task is charged for, such as series and routes.
+ *
+ * The member that finds a task full publishes a notice, by which all replicas refuse the same groups, whatever their machines
+ * are. Only a member that is *exhausted* before the notice arrives refuses by itself. */
+#include "stream/engine/core.h"
+
+#include "base/data/group_census.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/memory_size.h"
+#include "base/problems.h"
+#include "stream/engine/notices.h"
+#include "stream/runtime/silent_groups.h"
+
+#define REPORT_NS (5 * KAP_S)
+#define REPORT_NS_A_GROUP (KAP_MS / 10) /* A report compares all groups. */
+enum {
+    SHORT_PERCENT = 70, /* of the process's memory; the rest is for windows that fill, checkpoints and requests */
+    EXHAUSTED_PERCENT = 85,
+    GROUPS_A_MEASUREMENT = 256, /* of the resident size */
+    SPARE_GROUPS = 100,         /* and a hundredth of those it has: ordinary new hosts are watched during a shortage */
+};
+enum pressure { NONE, SHORT, EXHAUSTED };
+
+static enum pressure get_process_pressure(const struct kap_engine *e)
+{
+    const size_t percent = e->limits.process_bytes ? e->resident_bytes * 100 / e->limits.process_bytes : 0;
+    return percent >= EXHAUSTED_PERCENT ? EXHAUSTED : percent >= SHORT_PERCENT ? SHORT : NONE;
+}
+
+void kap_budget_measure_process(struct kap_engine *e)
+{
+    if (!e->limits.process_bytes)
+        return;
+    e->resident_bytes = kap_read_resident_bytes();
+    if (get_process_pressure(e) == NONE)
+        kap_problem_end(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
+    else
+        kap_problem_raise(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""),
+                          "the server uses %zu of its %zu MiB of memory: `kapacitor top` lists the tasks",
+                          e->resident_bytes >> 20, e->limits.process_bytes >> 20);
+}
+
+static enum pressure get_own_pressure(const struct kap_shard *s)
+{
+    const int64_t excess = s->budget_bytes ? kap_shard_count_bytes(s) - s->budget_bytes : -1;
+    return excess < 0 ? NONE : excess < s->budget_bytes / 4 ? SHORT : EXHAUSTED;
+}
+
+/* The pressure of the process, once the task has used up its spare groups. */
+static enum pressure find_shared_pressure(struct kap_task *t)
+{
+    const enum pressure pressure = get_process_pressure(t->worker->engine);
+    const size_t groups = kap_groups_count(t->shard->groups);
+    if (pressure == NONE)
+        t->budget.most_groups = 0;
+    else if (!t->budget.most_groups)
+        t->budget.most_groups = groups + groups / 100 + SPARE_GROUPS;
+    return groups > t->budget.most_groups ? pressure : NONE;
+}
+
+/* A majority vote of the refusals, so that an ordinary new host is not blamed for another tag's burst. */
+static void vote_for_tag(struct kap_task_budget *b)
+{
+    if (b->votes == 0)
+        b->tag = b->sampled_tag;
+    b->votes = b->tag == b->sampled_tag ? b->votes + 1 : b->votes - 1;
+}
+
+static void report_refusal(struct kap_task *t, const struct kap_group *g, const char *cause)
+{
+    struct kap_task_budget *b = &t->budget;
+    const int64_t mono_ns = kap_clock_mono(t->worker->engine->clock);
+    const bool is_due = mono_ns >= b->report_at_ns;
+    if (is_due)
+        b->sampled_tag = kap_groups_find_varying_tag(t->shard->groups, g);
+    vote_for_tag(b);
+    b->sweeps_left = KAP_SWEEP_STEPS + 1;
+    if (!is_due)
+        return;
+    const size_t groups = kap_groups_count(t->shard->groups) - 1;
+    b->report_at_ns = mono_ns + KAP_MIN(REPORT_NS + (int64_t)groups * REPORT_NS_A_GROUP, KAP_MINUTE);
+    kap_problem_raise(KAP_PROBLEM_GROUPS_REFUSED, t->id,
+                      "task %.*s watches its %zu groups and refuses new ones, as %s: %s%s has new values",
+                      KAP_STR_ARG(t->id), groups, cause, b->tag ? "the tag " : "the measurement",
+                      b->tag ? b->tag->s : "");
+}
+
+bool kap_budget_admit_group(void *task, const struct kap_group *g)
+{
+    struct kap_task *t = task;
+    struct kap_engine *e = t->worker->engine;
+    if (g->dims->n == 0 && !g->dims->by_name)
+        return true;
+    if (t->worker->new_groups++ % GROUPS_A_MEASUREMENT == 0)
+        kap_budget_measure_process(e);
+    const struct kap_notice full = { KAP_NOTICE_TASK_FULL, t->id };
+    const enum pressure own = get_own_pressure(t->shard), shared = find_shared_pressure(t);
+    if (own != NONE || shared != NONE)
+        (void)kap_engine_publish_notice(e, full);
+    const int64_t now_ns = kap_pinned_time() ? kap_pinned_time() : kap_engine_now(e);
+    const int64_t full_ns = kap_engine_find_notice(e, full, now_ns);
+    if (own != EXHAUSTED && shared != EXHAUSTED && (!full_ns || full_ns < now_ns))
+        return true;
+    report_refusal(t, g, own != NONE ? "it has reached [task] memory-budget" : "a server is short of memory for it");
+    return false;
+}
+
+/* Of the nodes that emit at intervals, such as windows and queries. */
+static int64_t find_longest_period(const struct kap_graph *g)
+{
+    int64_t longest_ns = 0;
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_node_run *run = g->nodes[i]->type->run;
+        struct kap_node_reach reach = { 0 };
+        if (!run->interval_ns)
+            continue;
+        if (run->reach)
+            run->reach(g->nodes[i], &reach);
+        const int64_t interval_ns = run->interval_ns(g->nodes[i]);
+        longest_ns = KAP_MAX(longest_ns, KAP_MAX(reach.ns, interval_ns));
+    }
+    return longest_ns;
+}
+
+/* The steps are so long that no window still covers the points of a deleted group. */
+void kap_budget_sweep_groups(struct kap_task *t)
+{
+    struct kap_task_budget *b = &t->budget;
+    const int64_t mono_ns = kap_clock_mono(t->worker->engine->clock);
+    if (get_process_pressure(t->worker->engine) == NONE)
+        b->most_groups = 0;
+    if (!b->sweeps_left || mono_ns < b->sweep_at_ns)
+        return;
+    b->sweep_at_ns = mono_ns + find_longest_period(t->shard->graph) / KAP_SWEEP_STEPS;
+    if (--b->sweeps_left == 0)
+        b->votes = 0;
+    kap_shard_sweep_groups(t->shard, b->tag);
+}

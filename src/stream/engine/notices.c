@@ -1,0 +1,147 @@
+/* The times at which notices held: see notices.h. */
+#include "stream/engine/notices.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "stream/engine/core.h"
+
+#define REPEAT_NS KAP_S
+enum {
+    SPANS = 32,           /* They cover at least five minutes, by which a task may be behind. */
+    SUBJECTS_MAX = 10000, /* of a kind; then the one that came first is forgotten */
+};
+
+static const int64_t lifetimes_ns[KAP_NOTICE_KINDS] = {
+    [KAP_NOTICE_WRITES_REFUSED] = 10 * KAP_S, /* A refused client needs time to come back. */
+    [KAP_NOTICE_TASK_FULL] = 2 * KAP_MINUTE,  /* Only new groups renew it, and they come with the flushes of clients. */
+};
+
+struct history {
+    int64_t repeat_at_ns; /* monotonic */
+    struct span {
+        int64_t after_ns, until_ns;
+    } spans[SPANS]; /* a ring */
+    unsigned latest;
+};
+
+struct kap_notices {
+    void (*propose)(void *ctx, struct kap_notice notice);
+    _Atomic bool has_any[KAP_NOTICE_KINDS];
+    kap_mutex lock;                              /* Protects the histories. */
+    struct kap_map *histories[KAP_NOTICE_KINDS]; /* by hash_subject() */
+};
+
+struct kap_notices *kap_notices_new(void)
+{
+    struct kap_notices *all = KAP_NEW(struct kap_notices);
+    kap_mutex_init(&all->lock, "engine/notices");
+    for (size_t kind = 0; kind < KAP_NOTICE_KINDS; kind++)
+        all->histories[kind] = kap_map_new();
+    return all;
+}
+
+void kap_notices_free(struct kap_notices *all)
+{
+    for (size_t kind = 0; kind < KAP_NOTICE_KINDS; kind++) {
+        void *history;
+        for (size_t i = 0; kap_map_next(all->histories[kind], &i, NULL, &history);)
+            kap_free(history);
+        kap_map_free(all->histories[kind]);
+    }
+    kap_mutex_destroy(&all->lock);
+    kap_free(all);
+}
+
+/* Clients of InfluxDB 2 and 3 append the retention policy to the database, after a slash. */
+static uint64_t hash_subject(struct kap_str subject)
+{
+    const char *slash = memchr(subject.p, '/', subject.n);
+    return kap_str_hash(slash ? kap_strn(subject.p, (size_t)(slash - subject.p)) : subject);
+}
+
+static void forget_first(struct kap_map *histories)
+{
+    size_t i = 0;
+    struct kap_str key;
+    void *history;
+    if (!kap_map_next(histories, &i, &key, &history))
+        return;
+    kap_map_del(histories, key);
+    kap_free(history);
+}
+
+/* Under the lock. NULL: there is none, and `adds` is false. */
+static struct history *find_history(struct kap_notices *all, struct kap_notice notice, bool adds)
+{
+    const uint64_t hash = hash_subject(notice.subject);
+    const struct kap_str key = kap_strn((const char *)&hash, sizeof hash);
+    struct kap_map *histories = all->histories[notice.kind];
+    struct history *h = kap_map_get(histories, key);
+    if (h || !adds)
+        return h;
+    if (kap_map_len(histories) >= SUBJECTS_MAX)
+        forget_first(histories);
+    h = KAP_NEW(struct history);
+    kap_map_put(histories, key, h);
+    all->has_any[notice.kind] = true;
+    return h;
+}
+
+void kap_engine_order_notices(struct kap_engine *e, void (*propose)(void *ctx, struct kap_notice notice))
+{
+    e->notices->propose = propose;
+}
+
+bool kap_engine_publish_notice(struct kap_engine *e, struct kap_notice notice)
+{
+    const int64_t mono_ns = kap_clock_mono(e->clock);
+    kap_lock(&e->notices->lock);
+    struct history *h = find_history(e->notices, notice, true);
+    const bool is_due = mono_ns >= h->repeat_at_ns;
+    if (is_due)
+        h->repeat_at_ns = mono_ns + REPEAT_NS;
+    kap_unlock(&e->notices->lock);
+    if (is_due && kap_engine_is_ordered(e) && e->notices->propose)
+        e->notices->propose(e->tick_ctx, notice);
+    else if (is_due)
+        kap_engine_apply_notice(e, notice, kap_engine_now(e) - 1);
+    return is_due;
+}
+
+void kap_engine_apply_notice(struct kap_engine *e, struct kap_notice notice, int64_t clock_ns)
+{
+    kap_lock(&e->notices->lock);
+    struct history *h = find_history(e->notices, notice, true);
+    if (clock_ns < h->spans[h->latest].after_ns || clock_ns > h->spans[h->latest].until_ns) {
+        h->latest = (h->latest + 1) % SPANS;
+        h->spans[h->latest].after_ns = clock_ns;
+    }
+    h->spans[h->latest].until_ns = clock_ns + lifetimes_ns[notice.kind];
+    kap_unlock(&e->notices->lock);
+}
+
+int64_t kap_engine_find_notice(struct kap_engine *e, struct kap_notice notice, int64_t until_ns)
+{
+    int64_t latest_ns = 0;
+    if (!e->notices->has_any[notice.kind])
+        return 0;
+    kap_lock(&e->notices->lock);
+    const struct history *h = find_history(e->notices, notice, false);
+    for (size_t i = 0; h && i < SPANS; i++)
+        if (h->spans[i].after_ns < until_ns)
+            latest_ns = KAP_MAX(latest_ns, h->spans[i].until_ns);
+    kap_unlock(&e->notices->lock);
+    return KAP_MIN(latest_ns, until_ns);
+}
+
+int64_t kap_task_find_refused_write(void *task, int64_t until_ns)
+{
+    const struct kap_task *t = task;
+    int64_t latest_ns = 0;
+    for (size_t i = 0; i < t->ningress_dbs; i++) {
+        const struct kap_notice refused = { KAP_NOTICE_WRITES_REFUSED, kap_sym_str(t->ingress_dbs[i]->source.db) };
+        const int64_t refused_ns = kap_engine_find_notice(t->worker->engine, refused, until_ns);
+        latest_ns = KAP_MAX(latest_ns, refused_ns);
+    }
+    return latest_ns;
+}

@@ -1,0 +1,36 @@
+/* A notice tells the tasks of a condition of one server that changes their results. In a cluster it is an entry of the input
+ * (stream/engine/ordered.h), so it holds between the same two points for all replicas. It expires unless it is repeated.
+ * Notices are looked up by time, so a task that is behind finds those that held when its input arrived.
+ * Threads: all, also workers. */
+#ifndef KAP_STREAM_ENGINE_NOTICES_H
+#define KAP_STREAM_ENGINE_NOTICES_H
+
+#include "base/str.h"
+
+struct kap_engine;
+struct kap_notices;
+
+enum kap_notice_kind {                            /* Members exchange these numbers. */
+                       KAP_NOTICE_WRITES_REFUSED, /* for overload; the subject is the database */
+                       KAP_NOTICE_TASK_FULL,      /* it is to take no new groups; the subject is the task */
+                       KAP_NOTICE_KINDS
+};
+
+struct kap_notice {
+    enum kap_notice_kind kind;
+    struct kap_str subject;
+};
+
+struct kap_notices *kap_notices_new(void);
+void kap_notices_free(struct kap_notices *all);
+
+/* Before kap_engine_begin_order(), whose `ctx` it gets. `propose` must not wait. */
+void kap_engine_order_notices(struct kap_engine *e, void (*propose)(void *ctx, struct kap_notice notice));
+/* Publishes a notice of this server. False: it was published within the last second, which is enough. */
+bool kap_engine_publish_notice(struct kap_engine *e, struct kap_notice notice);
+/* The notice holds after `clock_ns`. */
+void kap_engine_apply_notice(struct kap_engine *e, struct kap_notice notice, int64_t clock_ns);
+/* The latest time up to `until_ns` at which the notice held; 0: there is none. */
+int64_t kap_engine_find_notice(struct kap_engine *e, struct kap_notice notice, int64_t until_ns);
+
+#endif

@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+"""More writes than the tasks can process, and more groups than a member has memory for.
+
+usage: test_overload.py BUILD
+"""
+import pathlib
+import sys
+import time
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from backlog import BATCHES, LINES, Overload  # noqa: E402
+from cluster import relax_limit, wait_for  # noqa: E402
+from problem_scene import Scene  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+COUNTS = "stream|from().measurement('backlog')|sample(2)"
+
+
+def await_tasks(scene, *tasks):
+    for member in scene.members:
+        wait_for('the tasks run', lambda m=member: m.running() >= set(tasks) and not m.stats('kapacitor_handover')['seeking'])
+
+
+def read_node(member, task, node):
+    return member.get(f'/tasks/{task}')['stats']['node-stats'][node]
+
+
+class Writes(unittest.TestCase):
+    def send_backlog(self, scene, overload):
+        """The hosts repeat what was refused, and each point must count once."""
+        with overload.stall_workers():
+            began = time.monotonic()
+            responses = overload.send_backlog()
+            self.assertLess(time.monotonic() - began, relax_limit(5))
+        self.assertEqual({status for status, _ in responses}, {204, 503})
+        self.assertTrue(all('the tasks are behind' in text for status, text in responses if status == 503))
+        self.assertLess(scene.members[-1].stats('httpd')['write_req'], BATCHES, 'some were refused before they were parsed')
+        wait_for('the problem', lambda: scene.list_problems('WritesRefused'))
+        hosts = range(BATCHES)
+        while hosts := [host for host, (status, _) in zip(hosts, responses) if status != 204]:
+            responses = overload.send_backlog(hosts)
+        scene.first.write('backlog v="last"')
+        wait_for('all points', lambda: read_node(scene.first, 'counts', 'sample2')['collected'] == BATCHES * LINES + 1)
+
+    def test_a_single_server_takes_no_point_of_a_refused_write(self):
+        with Scene(BUILD, 1) as scene:
+            overload = Overload(scene)
+            scene.define('counts', COUNTS)
+            self.send_backlog(scene, overload)
+
+    def test_no_replica_reports_a_host_dead_while_one_member_refuses_writes(self):
+        with Scene(BUILD, 2) as scene:
+            overload = Overload(scene)
+            scene.define('dead', "stream|from().measurement('m').groupBy('host')|deadman(0.0, 6s).topic('t')")
+            scene.define('counts', COUNTS)
+            await_tasks(scene, 'stalls', 'counts', 'dead')
+            wait_for('a first interval', lambda: scene.first.write('m,host=a v=1') or
+                     read_node(scene.first, 'dead', 'derivative4')['collected'], every=.5)
+            scene.first.write('m,host=a v=1')
+            self.send_backlog(scene, overload)
+            wait_for('both withhold the alert', lambda: any(len(p['members']) == 2 for p in scene.list_problems('DeadmanSuspended')), 30, .5)
+            for member in scene.members:
+                self.assertEqual(read_node(member, 'dead', 'alert5')['crits_triggered'], 0)
+
+
+class Groups(unittest.TestCase):
+    def test_the_smaller_member_decides_for_both(self):
+        with Scene(BUILD, 2) as scene:
+            large, small = scene.members
+            small.write_config('[task]\nmemory-budget = 60000\n')
+            scene.start()
+            scene.define('t', "stream|from().groupBy(*)|stateCount(lambda: TRUE)")
+            await_tasks(scene, 't')
+            for round in range(60):
+                small.write(''.join(f'm,host=a,request={round}-{i} v=1\n' for i in range(50)))
+            wait_for('equal groups', lambda: len({read_node(m, 't', 'state_count2')['working_cardinality'] for m in scene.members}) == 1)
+            self.assertLess(read_node(large, 't', 'state_count2')['working_cardinality'], 60 * 50)
+            self.assertIn('the tag request', wait_for('the problem', lambda: scene.list_problems('GroupsRefused'))[0]['text'])
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1], verbosity=2)
