@@ -686,7 +686,7 @@ class OneServer(Alerts):
 
 
 class SameTimesAgain(Alerts):
-    """Clients correct earlier data: the times come again, with other values. Equal points count once in a cluster."""
+    """Clients correct earlier data: the times come again, with other values, and at last with the same ones."""
     names = ('serverA', 'serverB', 'serverC')
 
     def test_each_change_is_told_each_time(self):
@@ -711,8 +711,8 @@ class SameTimesAgain(Alerts):
             member.write('try,host=x v=99 1700000000000000000')
         wait_for('the marker', lambda: sink.all()[-1].event['time'].startswith('2023'))
         wait_settled(self.cluster.members)
-        self.assertEqual(len(sink.deliveries), rounds * changes + 1)
-        self.assertEqual(len({d.key for d in sink.deliveries}), rounds * changes + 1)
+        self.assertEqual(len(sink.deliveries), (rounds + 1) * changes + 1)
+        self.assertEqual(len({d.key for d in sink.deliveries}), (rounds + 1) * changes + 1)
 
 
 class WrongClock(Alerts):

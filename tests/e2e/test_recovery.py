@@ -102,7 +102,7 @@ class Recovery(unittest.TestCase):
     def test_all_are_killed_before_the_first_checkpoint(self):
         self.make(COUNT)
         self.points(1, 600)
-        self.points(590, 700)
+        self.points(601, 700)
         self.kill_all()
         self.start_all()
         self.points(690, 701)  # a client sends its last write again
