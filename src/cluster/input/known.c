@@ -288,6 +288,16 @@ static int compare_notes(const void *a, const void *b)
     return ((const struct note *)a)->index - ((const struct note *)b)->index;
 }
 
+/* NULL: the record has none. In a series of equal lines it is the last one. */
+static const struct note *find_note(const struct records *p, uint16_t index)
+{
+    if (p->nnotes == 0)
+        return NULL;
+    if (p->notes[p->nnotes - 1].index == index)
+        return &p->notes[p->nnotes - 1];
+    return bsearch(&(struct note){ .index = index }, p->notes, p->nnotes, sizeof *p->notes, compare_notes);
+}
+
 struct kap_tally kap_known_find(struct kap_known *k, const struct kap_arrival *p)
 {
     const struct kap_stream *stream = kap_streams_find(&k->streams, p->stream);
@@ -300,9 +310,7 @@ struct kap_tally kap_known_find(struct kap_known *k, const struct kap_arrival *p
     if (!number || number < oldest || number >= k->is.next)
         return (struct kap_tally){ 0 };
     const struct records *piece = k->pieces[(number - oldest) / RECORDS];
-    const struct note key = { .index = (uint16_t)(number - piece->first) };
-    const struct note *note = piece->nnotes ? bsearch(&key, piece->notes, piece->nnotes, sizeof key, compare_notes)
-                                            : NULL;
+    const struct note *note = find_note(piece, (uint16_t)(number - piece->first));
     return note ? (struct kap_tally){ number, note->position_ns, note->count, note->has_origin }
                 : (struct kap_tally){ number, .count = 1 };
 }

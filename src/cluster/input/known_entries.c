@@ -105,12 +105,22 @@ static void add_point(struct kap_known *k, struct part_of_batch *p, size_t i)
     keep_points(p, i, 1);
 }
 
+/* The number of its first points that get a plain record if they are the newest of their streams. */
+static size_t count_plain(const struct part_of_batch *p)
+{
+    const struct kap_mark *marks = p->entry->marks;
+    size_t n = marks ? 0 : p->n;
+    while (n < p->n && marks[p->at + n].earlier == 0 && !kap_mark_has_own_key(&marks[p->at + n]))
+        n++;
+    return n;
+}
+
 static void add_part(struct kap_known *k, struct part_of_batch *p)
 {
     const struct kap_arrival *points = hash_part(p, p->entry->version);
-    for (size_t i = 0; i < p->n; i++) {
-        if (!p->entry->marks) {
-            const size_t newest = kap_known_put_newest(k, points + i, p->n - i, p->entry->position_ns);
+    for (size_t i = 0, plain = count_plain(p); i < p->n; i++) {
+        if (i < plain) {
+            const size_t newest = kap_known_put_newest(k, points + i, plain - i, p->entry->position_ns);
             keep_points(p, i, newest);
             i += newest;
         }
