@@ -11,7 +11,6 @@ struct kap_task_failing {
     struct kap_str id;
     const char *error; /* of the last failure; "": it runs at present */
     unsigned failures; /* in a row */
-    int64_t since_ns;
 };
 
 /* Threads: all. What fn gets is borrowed for the call. */

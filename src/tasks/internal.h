@@ -65,7 +65,6 @@ struct kap_restart {    /* of a task that has failed */
     unsigned crashes;   /* those of them that ended the executing task; the others are failed starts */
     bool without_state; /* the next start drops the checkpoint */
     bool quarantined;   /* it is started again when that ends */
-    int64_t since_ns;   /* when the first of them was */
     int64_t due_ns;     /* monotonic; 0: it is not to be started again */
     int64_t began_ns;   /* monotonic, of the latest start; 0: it does not run */
 };

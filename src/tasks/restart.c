@@ -67,8 +67,7 @@ void kap_tasks_failed(struct kap_tasks *t, struct kap_str id, const char *error,
         struct kap_restart *r = &e->restart;
         if (has_settled(r, now_ns))
             *r = (struct kap_restart){ 0 };
-        if (r->failures++ == 0)
-            r->since_ns = kap_clock_wall(t->opt.clock);
+        r->failures++;
         r->crashes += executed;
         r->without_state = executed && r->crashes == CRASHES_WITH_STATE;
         pause_ns = pause_after(r->failures);
@@ -188,7 +187,7 @@ void kap_tasks_each_failing(struct kap_tasks *t, void (*fn)(void *ctx, const str
         const struct kap_restart r = e ? e->restart : (struct kap_restart){ 0 };
         kap_unlock(&t->lock);
         if (v[i]->enabled && r.failures && !has_settled(&r, now_ns))
-            fn(ctx, &(struct kap_task_failing){ v[i]->id, error ? error : "", r.failures, r.since_ns });
+            fn(ctx, &(struct kap_task_failing){ v[i]->id, error ? error : "", r.failures });
         kap_definition_unref(v[i]);
     }
     kap_free(v);

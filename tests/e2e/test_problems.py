@@ -102,6 +102,7 @@ class OneCause(unittest.TestCase):
             for i in range(30):
                 scene.define(f't{i}', "batch|query('SELECT v FROM machine.autogen.m').period(1s).every(2s)")
             wait_for('all have the error', lambda: [(r['health'], 'overloaded' in r.get('lastError', '')) for r in read_rules()] == [('err', True)] * 30)
+            self.assertEqual(scene.list_problems('TaskFails'), [])
             answer = 200, b'{"results": [{"statement_id": 0}]}'
             wait_for('all are healthy', lambda: {rule['health'] for rule in read_rules()} == {'ok'})
             self.assertEqual(scene.list_problems('TaskFails'), [])

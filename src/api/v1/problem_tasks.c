@@ -56,7 +56,8 @@ struct silence { /* tasks without data: the first few names, and for how long at
 struct check {
     const struct kap_api *api;
     int64_t wall_ns;
-    bool flows; /* some data come here */
+    struct kap_map *stores; /* the texts of their problems, by name */
+    bool flows;             /* some data come here */
     size_t nreasons;
     struct silence never, stopped;
 };
@@ -113,24 +114,29 @@ static bool has_failed_for(const struct check *c, const struct node *n, int64_t 
     return n->failed >= ERRORS_MIN && c->wall_ns - n->since_ns >= ns;
 }
 
-/* A store that fails is one problem, and not one for each of its tasks. */
-static bool waits_for_store(const struct check *c, struct node *n, const struct kap_graph_node *query)
+/* A store that fails is one problem, and not one for each of its tasks. It is the error of all of them, also of those
+ * whose queries wait without an attempt. */
+static bool waits_for_store(const struct check *c, struct watched *w, struct node *n,
+                            const struct kap_graph_node *query)
 {
     KAP_AUTO_BUF struct kap_buf store = { 0 };
     if (!c->api->influxdb || !kap_batch_source_is(query))
         return false;
     kap_batch_source_name_store(query, c->api->influxdb, &store);
-    if (kap_problem_is_open(KAP_PROBLEM_STORE_FAILS, kap_buf_str(&store)))
+    const char *failure = kap_map_get(c->stores, kap_buf_str(&store));
+    if (failure && !w->error)
+        w->error = kap_strdup(failure);
+    if (failure)
         n->store_failed_ns = n->since_ns = c->wall_ns;
     return llabs(c->wall_ns - n->store_failed_ns) < RESUME_NS;
 }
 
 static void check_node(struct check *c, struct kap_str task, struct watched *w, struct node *n,
-                       const struct kap_graph_node *node, bool is_query)
+                       const struct kap_graph_node *node)
 {
     const bool never_worked = n->errors > 0 && n->errors >= n->collected && n->succeeded == 0;
-    const bool is_problem = never_worked || has_failed_for(c, n, SHOW_NS);
-    if (!is_problem && !(is_query && n->failed))
+    const bool is_problem = !waits_for_store(c, w, n, node) && (never_worked || has_failed_for(c, n, SHOW_NS));
+    if (!is_problem && !(kap_batch_source_is(node) && n->failed))
         return;
     if (!w->error) {
         if (w->explained != n)
@@ -140,7 +146,7 @@ static void check_node(struct check *c, struct kap_str task, struct watched *w, 
             w->reason = fetch_reason(c->api, task, node->name);
         w->error = kap_asprintf("all that comes to its node %s fails%s", node->name, w->reason ? w->reason : "");
     }
-    if (waits_for_store(c, n, node) || !is_problem)
+    if (!is_problem)
         return;
     kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s runs here, but %s", KAP_STR_ARG(task), w->error);
     if (has_failed_for(c, n, ALERT_NS))
@@ -158,8 +164,7 @@ static void check_nodes(struct check *c, struct kap_str task, struct watched *w,
     for (size_t i = 0; i < st->n; i++) {
         const struct kap_graph_node *node = st->nodes[i].node;
         update_node(&w->nodes[i], &st->nodes[i], c->wall_ns);
-        check_node(c, task, w, &w->nodes[i], node,
-                   node->nparents && strcmp(node->parents[0]->type->kind, "batch") == 0);
+        check_node(c, task, w, &w->nodes[i], node);
     }
     if (!w->error)
         w->explained = NULL;
@@ -278,7 +283,10 @@ void kap_problems_check_tasks(const struct kap_api *api)
     const struct kap_problem_list before = kap_problems_list(arena);
     struct kap_engine_stats engine;
     kap_lock(&lock);
-    struct check c = { api, kap_clock_wall(api->clock) };
+    struct check c = { api, kap_clock_wall(api->clock), kap_map_new() };
+    for (size_t i = 0; i < before.n; i++)
+        if (before.v[i].kind == KAP_PROBLEM_STORE_FAILS)
+            kap_map_put(c.stores, before.v[i].subject, kap_arena_strdup(arena, before.v[i].text.p));
     kap_engine_stats(api->engine, &engine);
     c.flows = engine.came_ns && c.wall_ns - engine.came_ns < FLOWS_NS;
     if (!tasks)
@@ -289,6 +297,7 @@ void kap_problems_check_tasks(const struct kap_api *api)
     forget_absent_tasks(before);
     kap_unlock(&lock);
     raise_silences(&c);
+    kap_map_free(c.stores);
     kap_buf_done(&c.never.names);
     kap_buf_done(&c.stopped.names);
 }
