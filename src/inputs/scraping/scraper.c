@@ -23,6 +23,9 @@
 enum {
     SPREAD_STEPS = 100, /* of an interval. The targets of one step share a wake-up. */
     FILES_SHARE = 4,    /* Idle connections take at most one of so many file descriptors: 16,384 under systemd. */
+    /* Requests in progress get a turn after so many new ones. A busy server would otherwise begin all handshakes, and finish none in
+     * time. */
+    BEGUN_TOGETHER = 8,
 };
 
 struct scraper {
@@ -435,7 +438,6 @@ static void answered(struct kap_scraper *s, struct target *t, CURLcode code)
     char why[64];
     curl_easy_getinfo(t->request.easy, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_getinfo(t->request.easy, CURLINFO_TOTAL_TIME, &seconds);
-    kap_http_note_result(t->request.easy, code);
     const bool has_answer = code == CURLE_OK && status == 200;
     snprintf(why, sizeof why, "HTTP status %ld", status);
     if (has_answer)
@@ -476,7 +478,8 @@ static void take_answers(struct kap_scraper *s)
 static void ask_due_targets(struct kap_scraper *s)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    for (struct target *t; (t = kap_heap_peek(&s->schedule)) && t->due_ns <= now_ns;) {
+    size_t begun = 0;
+    for (struct target *t; begun < BEGUN_TOGETHER && (t = kap_heap_peek(&s->schedule)) && t->due_ns <= now_ns;) {
         unschedule_target(s, t);
         t->is_own = !kap_intake_has_members(s->opt.intake) || s->opt.is_first(s->opt.ctx, kap_str(t->url));
         advance_target(t, now_ns);
@@ -484,7 +487,9 @@ static void ask_due_targets(struct kap_scraper *s)
             ask(s, t);
         else
             set_health(t, UNKNOWN);
-        if (!t->request.easy)
+        if (t->request.easy)
+            begun++;
+        else
             kap_heap_push(&s->schedule, t);
     }
 }
