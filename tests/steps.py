@@ -148,7 +148,8 @@ def soak(b: Builds, seed: int) -> list[Step]:
              'overload': f'{PYTHON} tests/soak/overload.py {b.release}',
              **{f'judges/site.{case}': f'{JUDGE} site {b.release} {case} --hosts 1000 --cores 2' for case in ('faults', 'overload')},
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
-    judged = {'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
+    judged = {'twin.two': 'all --members 2', 'twin.three': 'all',
+              'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',
               # A task changes while it moves, and beside a broken connection; a batch task continues without a state.
               'twin.failed': '26210008 26210009 26210029'}

@@ -111,12 +111,9 @@ class Stage:
             getattr(args[0], what)()
         self.look(struck)
 
-    def times_apart(self) -> list[tuple[float, float]]:
-        """A member that returns into a partition does not learn what the others have sent during its absence."""
-        return [(min([begin] + [left for _, left, until in self.returned_apart() if until == end]), end) for begin, end in self.splits]
-
     def returned_apart(self) -> list[tuple[str, float, float]]:
-        """The members that have returned into a partition, each with the begin of its absence and the end of the partition."""
+        """The members that have returned into a partition, each with the begin of its absence and the end of the partition.
+        Such a member does not learn what the others have sent during its absence."""
         return [(name, left, end) for name, left, back in self.absences for begin, end in self.splits if begin - 1 < back < end]
 
     def check_alive(self) -> None:
@@ -159,6 +156,8 @@ class Stage:
         member.strikes.append(time.monotonic())
         member.trouble = DARK
         self.network.split([member.name], [name for name in self.network.address if name != member.name])
+        member.strikes.append(time.monotonic())  # The cut begins between the two times, which a busy machine pulls apart.
+        self.suspensions.append((member.name, time.monotonic()))
 
     def split(self, *some: Member) -> None:
         """Members are parted in two; data and the endpoint are reached by all."""
@@ -172,6 +171,13 @@ class Stage:
     def part(self, one: Member, other: Member) -> None:
         """These two do not reach each other; all others reach both."""
         self.network.split([one.name], [other.name])
+
+    def remove(self, member: Member) -> None:
+        """An operator takes it out. Its data are still sent to it, as long as nobody tells the senders."""
+        listed = self.cluster.other(member).must('kapacitor-ctl', 'member', 'list')
+        number = next(line.split()[0] for line in listed.splitlines() if f'{member.name}:9091' in line)
+        self.cluster.other(member).must('kapacitor-ctl', 'member', 'remove', number)
+        self.cluster.members.remove(member)
 
     def heal(self) -> None:
         self.network.heal()

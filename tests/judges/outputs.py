@@ -1,4 +1,5 @@
 """A client that writes points to members as Telegraf does: in order, and again until they are accepted."""
+import ctypes
 import threading
 import time
 from collections.abc import Callable
@@ -13,13 +14,14 @@ TIMEOUT = 5  # seconds
 class Output(threading.Thread):
     """Writes every `every` seconds since `began`, to the member that `choose` returns.
 
-    A point is a key and a line. `offered` gets the time at which each key was first sent to a member that was well."""
+    A point is a key and a line. `offered` gets the time at which each key was first sent to a member that was well. `namespace` is that of the
+    machine on which the client runs."""
 
-    def __init__(self, choose: Callable[[], Member], began: float, every: float, offered: dict) -> None:
+    def __init__(self, choose: Callable[[], Member], began: float, every: float, offered: dict, namespace: str = '') -> None:
         super().__init__(daemon=True)
         self.choose, self.began, self.every, self.offered = choose, began, every, offered
         self.buffer: list[tuple[object, bytes]] = []
-        self.closed = False
+        self.closed, self.namespace = False, namespace
         self.stalls: list[tuple[float, float]] = []  # when it waited in vain for a member that was not well
         self.now = threading.Event()  # write before the time
         self.start()
@@ -29,6 +31,10 @@ class Output(threading.Thread):
         del self.buffer[:-BUFFER]
 
     def run(self) -> None:
+        if self.namespace:
+            with open(f'/run/netns/{self.namespace}') as network:
+                if ctypes.CDLL(None).setns(network.fileno(), 0):
+                    raise OSError(f'cannot enter {self.namespace}')
         while not self.closed:
             self.now.wait(self.every - (time.monotonic() - self.began) % self.every)
             self.now.clear()

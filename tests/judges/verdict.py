@@ -1,4 +1,5 @@
 """What a judge reports of one case."""
+from collections import Counter
 from dataclasses import dataclass, field
 
 UNTIMED_REPORT = 2.0  # seconds in which a member on a busy machine tells the others of a delivery
@@ -12,6 +13,9 @@ class Verdict:
 
     def find(self, kind: str, text: str = '') -> None:
         self.findings.append((kind, text))
+
+    def note_excused(self, counts: Counter[str]) -> None:
+        self.notes.append('excused: ' + (', '.join(f'{n} {kind}' for kind, n in sorted(counts.items()) if n) or 'nothing'))
 
     def find_delay(self, kind: str, text: str) -> None:
         """With --untimed a delay does not fail the case."""

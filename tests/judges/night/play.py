@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from faults import MERGE
 from members import API, DOWN, NO_CONNECTION, NO_RESPONSE, Broken, Cluster, Member, wait_until
 from network import HUB
 from verdict import Verdict
@@ -178,8 +179,7 @@ class Night:
             if self.is_gone(alert, now):
                 continue
             if (level := self.next_level(alert, resting)) != alert.level:
-                # A member that has just started may lack the last points, and its barrier would count from an earlier one.
-                if level == OK and alert.rule.trait == 'barrier' and self.restart.done() and now > self.restarted and not self.is_parted():
+                if level == OK and alert.rule.trait == 'barrier' and not self.is_parted():
                     self.gone[alert.id] = self.record.points[-2]
                     self.record.note(alert.id, 'the host stops writing')
                     continue
@@ -387,7 +387,7 @@ class Night:
         self.tick()  # what was defined a moment ago reaches the other members
         self.tick()
         alone, now, seconds = self.member(), self.record.now(), self.r.uniform(2, 9)
-        span = Span(now - TICK, now + seconds + ALLOWANCE)
+        span = Span(now - TICK, now + seconds + MERGE)
         for spans in self.record.partitions, self.record.troubles, self.record.repeats:
             spans.append(span)
         self.record.note('', f'{alone.name} is cut off from the other members for {seconds:.1f} s')
@@ -396,6 +396,7 @@ class Night:
         while self.record.now() < now + seconds:
             self.tick()
         self.cluster.network.heal()
+        span.end = self.record.now() + MERGE
         while self.is_parted():
             self.tick()
         self.alone = None
@@ -482,6 +483,7 @@ def play(options: argparse.Namespace, case: str, without: set[str], folder: Path
             lines += [f'{fault.alert.id if fault.alert else ""} at {fault.to}' + f', by {fault.at:.1f}' * (fault.at < EVER)]
             lines += timeline(night.record, fault)
         verdict.find(kind, '\n    '.join(lines))
+    verdict.note_excused(collections.Counter(kind for kind, *_ in night.record.excused))
     verdict.notes.append(f'{sum(len(a.occurrences()) for a in alerts)} occurrences, {sum(len(a.messages) for a in alerts)} messages, '
                          f'{sum(f.late for f in faults)} late')
     for member in night.members:

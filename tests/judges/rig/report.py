@@ -23,6 +23,7 @@ class Facts(NamedTuple):
     watch: Watch
     members: list[Member]
     splits: list[tuple[float, float]]       # when members were parted
+    returned_apart: list[tuple[str, float, float]]  # see Stage
     returns: list[float]                    # when a member came back that had failed in a partition
     outages: list[tuple[float, float]]      # when none was well
     late: float                             # how long the rig itself had to wait for a processor
@@ -36,6 +37,7 @@ class Count:
         self.report = 0.1 if is_timed else UNTIMED_REPORT
         self.endpoint, self.feed, self.splits, self.outages = facts.endpoint, facts.feed, facts.splits, facts.outages
         self.merges = [end for _, end in facts.splits] + facts.returns
+        self.returned_apart = facts.returned_apart
         newest = self.feed.newest
         self.members = {member.address: member for member in facts.members}
         self.arrivals: defaultdict[tuple, list[Arrival]] = defaultdict(list)
@@ -68,7 +70,9 @@ class Count:
         first, outages = arrivals[0], [begin for begin, _ in self.outages]
         struck = sum(any(a.time - 1 < t < a.answered + self.report for t in self.members[a.sender].strikes + outages) or self.left_late(a)
                      for a in arrivals[:2])
-        parted = any(begin - 0.1 - self.report < first.time < end + 1 for begin, end in self.splits)
+        copiers = {self.members[a.sender].name for a in arrivals[1:]}
+        apart = self.splits + [(left, end) for name, left, end in self.returned_apart if name in copiers]
+        parted = any(begin - 0.1 - self.report < first.time < end + 1 for begin, end in apart)
         after = self.feed.offered.get(Point(first.id, first.seq + 1), math.inf)
         renewed = any(first.time < end + REDIAL and end < arrivals[-1].time and after > max(end, first.time) - 1 for end in self.merges)
         return 1 + struck + parted + renewed
@@ -120,7 +124,5 @@ def judge(scenario: Scenario, facts: Facts, verdict: Verdict) -> None:
         verdict.notes.append(f'{facts.bytes_per_id} bytes for an event ID')
     verdict.notes.append(f'{count.events} events, longest pause {count.pause:.1f} s, status asked {watch.asked} times; '
                          f'the judge itself waited up to {facts.late:.1f} s for a processor')
-    if count.unkept:
-        verdict.notes.append(f'{count.unkept} were lost that came in the last second before all members were down')
-    if unavoidable := len(count.twice) - len(count.too_often):
-        verdict.notes.append(f'{unavoidable} came twice, which could not be avoided')
+    verdict.notes.append(f'excused: {len(count.twice) - len(count.too_often)} repeats, '
+                         f'{count.unkept} losses in the last second before all members were down')

@@ -1,11 +1,11 @@
 """What is tried: a cluster, a feed and faults. A seed stands for one case, always the same."""
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from random import Random
 
 from faults import RANKS, choose, steps_of
 
 KINDS = ('kill', 'stop', 'freeze', 'dark', 'deafen', 'split', 'part', 'roll', 'all', 'unfed')
-TRAITS = ('redundancy', 'balancer', 'subscription', 'fill', 'skew', 'delay')
+TRAITS = ('redundancy', 'balancer', 'subscription', 'fill', 'skew', 'delay', 'named')
 INSTEAD = {'fill': 'unfed', 'free': 'fed'}      # no disk gets full here
 LAST = 60       # the tick by which all faults are over
 
@@ -14,13 +14,17 @@ LAST = 60       # the tick by which all faults are over
 class Case:
     members: int = 3
     redundancy: int = 0         # [cluster] task-redundancy
-    feed: str = 'telegraf'      # telegraf, subscription or balancer, as in the rig
+    feed: str = 'telegraf'      # telegraf, subscription or balancer, as in the rig; backup: a balancer with one active member; none
     steps: str = ''             # '20 kill first; 30 start first': second, and a step of the rig
     interval: int = 1           # seconds between points
     skew: float = 0             # the members' clocks are right, so many seconds ahead, as many behind, and so on in turn
     delay: int = 0              # milliseconds from one member to another
     fill: int = 1               # [task] fill
     data: int = 1               # seed of the values
+    extras: str = ''            # 'agent,udf': see extras.py
+    agent: str = 'second'       # on whose machine that extra runs
+    ballast: int = 48           # MiB in the state of that extra
+    ahead: int = 0              # seconds by which the clocks of all members are wrong at the start
 
     def __str__(self) -> str:
         """As the command line takes it."""
@@ -29,17 +33,47 @@ class Case:
 
     def schedule(self) -> list[list]:
         steps = [step.split() for step in self.steps.split(';') if step.strip()]
-        return [[float(word) if word[0].isdigit() else word for word in step] for step in steps]
+        return [[float(word) if word.lstrip('-')[0].isdigit() else word for word in step] for step in steps]
+
+
+# Single faults, with the data that show them.
+NAMED = {
+    'plain': Case(),
+    'slow-post': Case(steps='20 slow 1.5; 40 slow 0'),
+    'scraper': Case(steps='20.5 dark second; 45.5 heal', extras='scraper'),
+    'unplugged': Case(steps='20.5 dark second; 42.5 heal', extras='agent'),
+    'long-cut': Case(steps='2.5 dark first; 70.5 heal', extras='agent', agent='first'),
+    'uplink': Case(steps='20.5 uplink first; 55.5 heal'),
+    'no-writes': Case(feed='none', steps='20.5 split second; 48.5 heal', extras='rows'),
+    'wrong-clock': Case(steps='20.5 clock 300 first; 50.5 clock 0 first'),
+    'corrected-clocks': Case(steps='1.5 clock 0', ahead=20),
+    'added-again': Case(steps='20.5 remove second; 44.5 add second'),
+    'large-state': Case(steps='10.5 roll stop 2', extras='ballast'),
+    'backup': Case(feed='backup', steps='20.3 split second; 40.3 heal'),
+    'events': Case(steps='41.5 kill first; 47.5 start first', extras='events,sideload,udf'),
+}
+
+
+def vary_named(random: Random, seed: int) -> Case:
+    case = random.choice([case for case in NAMED.values() if case.steps])
+    later = random.uniform(0, 2)
+    steps = '; '.join(f'{float(second) + later:.1f} {step}' for second, step in (s.split(maxsplit=1) for s in case.steps.split(';')))
+    return replace(case, members=random.choice((2, 3)), steps=steps, data=seed)
 
 
 def random_case(seed: int, without: set[str]) -> Case:
     random = Random(seed)
+    if seed % 3 == 0 and 'named' not in without:
+        return vary_named(random, seed)
     members = random.choice((2, 3, 3, 5))
     feed = random.choice([feed for feed in ('telegraf', 'subscription', 'balancer') if feed not in without])
     redundancy = random.choice((0, 0, 1, 2) if members > 2 else (0, 0, 0, 1)) * ('redundancy' not in without)
     spare = max(1, (members - 1) // 2) if feed == 'balancer' else (redundancy or members) - 1 or 1
     kinds = {'fill' if kind == 'unfed' else kind for kind in KINDS if kind not in without}
-    steps = steps_of(choose(random, RANKS[:members], feed, LAST, random.randint(1, 4), spare, kinds))
+    if redundancy == 1:     # Nothing is promised for several faults.
+        kinds -= {'roll', 'all'}
+    faults = choose(random, RANKS[:members], feed, LAST, random.randint(1, 4), spare, kinds)
+    steps = steps_of(faults[:1] if redundancy == 1 else faults)
     traits = {'skew': random.choice((0, 0, 3)), 'delay': random.choice((0, 0, 20)), 'fill': random.choice((0, 1, 1))}
     return Case(members, redundancy, feed, '; '.join(' '.join(INSTEAD.get(word, str(word)) for word in step) for step in steps),
                 data=seed, **{name: 0 if name in without else value for name, value in traits.items()})

@@ -12,7 +12,7 @@ from pathlib import Path
 from random import Random
 
 from endpoint import Endpoint, Request, Response
-from faults import RANKS, Stage
+from faults import MERGE, RANKS, Stage
 from members import API, FULL, Broken, Cluster, Member, call, wait_until
 from network import HUB, sh
 from outputs import Output
@@ -20,9 +20,9 @@ from problems import watch_problems
 from real_influxdb import start_influxdb
 from verdict import Verdict
 
-from . import workload
-from .cases import KINDS, LAST, TRAITS, Case, random_case
-from .judge import PAUSE, SINGLE, judge
+from . import extras, workload
+from .cases import KINDS, NAMED, TRAITS, Case, random_case
+from .judge import SINGLE, judge
 from .wire import slow_down
 
 ACTIONS = (*KINDS, *TRAITS)
@@ -50,7 +50,7 @@ class Both(Stage):
     def __init__(self, case: Case, build: Path, folder: Path, verdict: Verdict) -> None:
         super().__init__(Cluster(build, folder, case.members, disk_mb=DISK_MB))
         self.case, self.folder, self.verdict = case, folder, verdict
-        self.single, self.everyone = Member(build, self.network, folder, SINGLE, DISK_MB), self.cluster.members
+        self.single, self.everyone = Member(build, self.network, folder, SINGLE, DISK_MB), list(self.cluster.members)
         self.cluster.everyone.append(self.single)
         if case.delay:
             slow_down(self.network, [member.name for member in self.everyone], case.delay / 1000)
@@ -61,33 +61,65 @@ class Both(Stage):
         self.unfed_since: dict[str, float] = {}
         self.unfed_times: list[tuple[str, float, float]] = []
         self.stalls: list[tuple[float, float]] = []     # when the one client of the cluster sent its points to no member that was well
+        self.extras = set(case.extras.split(',')) - {''}
+        self.tasks = workload.TASKS | {task: text for extra in sorted(self.extras) for task, text in extras.TASKS[extra].items()}
+        if case.feed == 'none':
+            self.tasks = {task: text for task, text in self.tasks.items() if text.startswith('batch')}
+        self.is_balanced = case.feed in ('balancer', 'backup')
+        self.ballast = (case.ballast << 20) // extras.BALLAST_BYTES * ('ballast' in self.extras)      # points
+        self.began, self.post_takes = math.inf, 0.0
+        self.heals: list[float] = []
+        self.uplinks: list[float] = []      # when a member has lost its uplink
 
     def receive(self, request: Request) -> Response:
         """The endpoint of all handlers, of httpPost and of influxDBOut."""
         self.journal.append((time.monotonic(), request.sender, request.path[1:].partition('?')[0], request.body.decode()))
+        if request.path == '/httppost':
+            time.sleep(self.post_takes)
         return 204
+
+    def serve_scrape(self, request: Request) -> Response:
+        time.sleep(0.5)
+        return extras.respond_to_scrape(int(request.headers['Host'].split(':')[1]), (time.monotonic() - self.began) / self.case.interval)
+
+    def write_limit(self, limit: int) -> None:
+        (self.folder / 'limits').mkdir(exist_ok=True)
+        (self.folder / 'limits/all.yml').write_text(f'limit: {limit}.0\n')
+
+    def load_ballast(self, member: Member) -> None:
+        for first in range(0, self.ballast, 64):
+            lines = [f'ballast,host=h0 v=1,text="{n:0{extras.BALLAST_BYTES}}" {n}' for n in range(first, first + 64)]
+            wait_until('the ballast is accepted', lambda body='\n'.join(lines): member.call('POST', '/write?db=telegraf&rp=autogen', body)[0] == 204, 60)
 
     def set_up(self) -> None:
         case = self.case
         Endpoint(self.receive, self.hub, 80)
         config = CONFIG.format(case=case, fill=str(bool(case.fill)).lower(), unsubscribed=str(case.feed != 'subscription').lower())
+        config += extras.configure(self.extras, self.hub, case.interval)
+        for port in extras.PORTS * ('scraper' in self.extras):
+            Endpoint(self.serve_scrape, self.hub, port)
+        self.write_limit(50)
         for member, skew in zip(self.everyone, itertools.cycle((0, case.skew, -case.skew))):
-            if skew:
-                member.environment = [f'LD_PRELOAD={glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]}', f'FAKETIME={skew:+}',
+            if skew or case.ahead or 'clock' in case.steps:
+                self.clock(skew + case.ahead, member)
+                member.environment = [f'LD_PRELOAD={glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]}',
+                                      f'FAKETIME_TIMESTAMP_FILE={member.folder}/clock', 'FAKETIME_CACHE_DURATION=1',
                                       'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0']
         self.single.configure(config)
         sh('mount', '--bind', self.single.folder / 'hosts', '/etc/hosts')       # for InfluxDB, in this namespace only
         start_influxdb(self.hub, 'telegraf', self.folder)
         self.single.start(ready=True)
         self.cluster.form(config)
-        if case.feed == 'balancer':
+        if self.is_balanced:
             self.everyone[0].must('kapacitor-ctl', 'forwarding', 'on', 'telegraf')
         if case.feed == 'subscription':
             wait_until('each server has subscribed', lambda: self.subscribers() == case.members + 1, 90)
         for member in (self.single, self.everyone[0]):
             self.define(member)
-        self.cluster.wait_for_tasks(set(workload.TASKS), case.feed == 'balancer')
-        wait_until('the tasks of the single server run', lambda: self.single.running() >= set(workload.TASKS), 60)
+        self.cluster.wait_for_tasks(set(self.tasks), self.is_balanced)
+        wait_until('the tasks of the single server run', lambda: self.single.running() >= set(self.tasks), 60)
+        for member in (self.single, self.everyone[0]):
+            self.load_ballast(member)
         self.rank = dict(zip(RANKS, self.cluster.ranked('cpu')))
         (self.folder / 'placement').write_text(self.everyone[0].must('kapacitor-ctl', 'task', 'placement'))
 
@@ -100,8 +132,9 @@ class Both(Stage):
         requests = [(f'/alerts/topics/{topic}/handlers',
                      {'id': name, 'kind': kind, 'options': options or {'url': f'{url}/{name}'}} | more)
                     for topic, name, kind, options, more in workload.HANDLERS]
-        for task in workload.TASKS:
-            script = workload.script(task, url, self.case.interval)
+        for task, template in self.tasks.items():
+            template = template.replace('FOLDER', str(self.folder)).replace('BALLAST', str(self.ballast + workload.STEADY))
+            script = workload.script(task, template, url, self.case.interval)
             kind, db = 'batch' if script.startswith('batch') else 'stream', 'loop' if task == 'looped' else 'telegraf'
             requests.append(('/tasks', {'id': task, 'type': kind, 'script': script, 'status': 'enabled',
                                         'dbrps': [{'db': db, 'rp': 'autogen'}]}))
@@ -118,29 +151,39 @@ class Both(Stage):
             for member in self.everyone:
                 if member.well:
                     seen[member] = time.monotonic()
-            for member in itertools.islice(turn, len(self.everyone)):
+            for member in self.rank.values() if self.case.feed == 'backup' else itertools.islice(turn, len(self.everyone)):
                 if time.monotonic() - seen[member] < 2:
                     break
             return member
 
-        choices = {'subscription': [], 'balancer': [lambda: self.single, balanced],
+        choices = {'subscription': [], 'none': [], 'balancer': [lambda: self.single, balanced], 'backup': [lambda: self.single, balanced],
                    'telegraf': [lambda member=member: member for member in (self.single, *self.everyone)]}
-        every = 0.1 if self.case.feed == 'balancer' else self.case.interval
+        every = 0.1 if self.is_balanced else self.case.interval
         outputs = [Output(choose, self.began, every, {}) for choose in choices[self.case.feed]]
-        if self.case.feed == 'balancer':
+        if self.is_balanced:
             self.stalls = outputs[1].stalls
+        host = self.rank[self.case.agent]
+        agents = [Output(lambda member=member: member, self.began, every, {}, self.network.namespace(member.name))
+                  for member in (self.single, host) if 'agent' in self.extras]
         for tick, lines in enumerate(workload.points(self.case.data, self.epoch, self.case.interval)):
             self.wait_until(tick * self.case.interval + 0.1)
+            lines += extras.make_lines(self.extras, tick, self.epoch, self.case.interval)
             call(self.hub, 'POST', '/write?db=telegraf', '\n'.join(lines), 8086)
             for output in outputs:
                 output.add([(line, line.encode()) for line in lines])
                 output.now.set()
+            for agent in agents:        # They write just before the next tick.
+                agent.add([(line, line.encode()) for line in extras.make_agent_lines(tick, self.epoch, self.case.interval)])
 
     def act(self) -> None:
         """People use any member that is well, and try again until one answers. Then the single server is told the same."""
         random = Random(self.case.data)
-        for tick, method, path, body in workload.actions(self.url, self.case.interval):
+        actions = workload.actions(self.url, self.case.interval) * (self.case.feed != 'none')
+        reloads = [(extras.RELOAD, 'POST', '/sideload/reload', None)] * ('sideload' in self.extras)
+        for tick, method, path, body in sorted(actions + reloads):
             self.wait_until((tick + 0.6) * self.case.interval)
+            if tick == extras.RELOAD:
+                self.write_limit(40)
             while not (member := random.choice(self.everyone)).well \
                     or self.tries_again((answer := member.call(method, API + path, body))[0]):
                 time.sleep(0.1)
@@ -150,8 +193,9 @@ class Both(Stage):
             print(f'{self.acted[-1] - self.began:.1f} {method} {path} at {member.name}: {answer[0]}', file=sys.stderr)
 
     def tries_again(self, status: int) -> bool:
-        """What was defined on the other side of a partition is unknown until the faults are over."""
-        may_be_unknown = bool(self.splits or self.split_at) and time.monotonic() - self.began < LAST + PAUSE
+        """What was defined on the other side of a partition is unknown until the sides have merged."""
+        may_be_unknown = bool(self.split_at or self.ended_apart) or \
+            any(time.monotonic() < at + MERGE + 2 for at in [end for _, end in self.splits] + self.returns)
         return not 0 < status < 500 or (status == 404 and may_be_unknown)
 
     def unfed(self, member: Member) -> None:
@@ -165,6 +209,49 @@ class Both(Stage):
         sh(*self.network.at(member.name), 'nft', 'delete', 'table', 'ip', 'unfed')
         member.trouble = ''
         self.unfed_times.append((member.name, self.unfed_since.pop(member.name), time.monotonic()))
+
+    def slow(self, seconds: float) -> None:
+        """A step: the endpoint of `httpPost` takes this long, also for the single server."""
+        self.post_takes = seconds
+
+    def clock(self, ahead: float, *some: Member) -> None:
+        """A step: the clocks of these members, or of all, are set."""
+        for member in some or self.everyone:
+            (member.folder / 'next-clock').write_text(f'{ahead:+}\n')
+            (member.folder / 'next-clock').replace(member.folder / 'clock')
+
+    def uplink(self, member: Member) -> None:
+        """A step: the member reaches only the other members. `heal` ends it."""
+        member.trouble = FULL
+        self.network.split([member.name], [HUB])
+        member.strikes.append(time.monotonic())
+        self.uplinks.append(time.monotonic())
+
+    def heal(self) -> None:
+        for member in self.everyone:
+            if member.trouble == FULL and self.network.parted(member.name, HUB):
+                member.trouble = ''
+        super().heal()
+        self.heals.append(time.monotonic())
+
+    def remove(self, member: Member) -> None:
+        member.trouble = 'removed'
+        super().remove(member)
+
+    def add(self, member: Member) -> None:
+        """A step: a removed member is added again."""
+        self.cluster.other(member).must('kapacitor-ctl', 'member', 'add', f'{member.name}:9091')
+        self.cluster.members.append(member)
+        self.cluster.settle()
+        member.trouble = ''
+
+    def find_heal(self, after: float) -> float:
+        return min((at for at in self.heals if at > after), default=after)
+
+    def list_expected(self) -> list[str]:
+        """The paths that get messages."""
+        posts = {name for _, name, kind, *_ in workload.HANDLERS if kind == 'post' and self.case.feed != 'none'}
+        return sorted(self.tasks.keys() - workload.SILENT | posts)
 
     def gaps(self) -> list[tuple[str, float, float]]:
         """The members that lack points in a partition, each with the time of the first one and the end of the partition."""
@@ -209,7 +296,10 @@ class Both(Stage):
                 self.verdict.find('status has a problem', f'{member.name}: {status.stdout.partition("Problem: ")[2].strip()}')
         return {'case': vars(self.case), 'epoch': self.epoch, 'journal': journal, 'lists': lists,
                 'strikes': {member.name: since(member.strikes) for member in self.everyone}, 'acted': since(self.acted),
-                'splits': [since(split) for split in self.times_apart()], 'outages': [since(outage) for outage in self.outages],
+                'splits': [since(split) for split in self.splits], 'outages': [since(outage) for outage in self.outages],
+                'returned apart': [(name, *since(times)) for name, *times in self.returned_apart()], 'expected': self.list_expected(),
+                'agent cut off': [since([at, self.find_heal(at)]) for name, at in self.suspensions if name == self.rank[self.case.agent].name],
+                'uplinks': [since([at, self.find_heal(at)]) for at in self.uplinks],
                 'gaps': [(name, *since(times)) for name, *times in self.gaps()],
                 'suspensions': [(name, *since([at])) for name, at in self.suspensions],
                 'returns': since(self.returns), 'stalls': [since(stall) for stall in self.stalls],
@@ -218,7 +308,7 @@ class Both(Stage):
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument('--untimed', action='store_true', help='for a busy machine: a delay does not fail the case')
-    parser.epilog = 'The case "plain" has three members and no fault. These options replace what a case has: see cases.py.'
+    parser.epilog = f'The case "all" is {", ".join(NAMED)}. These options replace what a case has: see cases.py.'
     for field in fields(Case):
         parser.add_argument(f'--{field.name}', type=field.type)
 
@@ -226,6 +316,6 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def play(options: argparse.Namespace, name: str, without: set[str], folder: Path, verdict: Verdict) -> None:
     verdict.is_timed = not options.untimed
     given = {field.name: getattr(options, field.name) for field in fields(Case) if getattr(options, field.name) is not None}
-    case = replace(Case() if name == 'plain' else random_case(int(name), without), **given)
+    case = replace(NAMED[name] if name in NAMED else random_case(int(name), without), **given)
     verdict.notes.append(f'plain {case}')
     Both(case, options.build, folder, verdict).run()

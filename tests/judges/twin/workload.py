@@ -85,20 +85,20 @@ HANDLERS = [        # topic, ID, kind, options, more. Each `post` sends to the p
     ('sums', 'aggregate', 'post', {}, {}),
     ('services', 'service', 'post', {}, {}),
 ]
-EXPECTED = TASKS.keys() - {'loop', 'stats'} | {name for _, name, kind, *_ in HANDLERS if kind == 'post'}    # paths that get messages
-BY_CLOCK = {'deadman', 'stats', 'unaligned', 'inhibited', 'silenced', 'service'}    # only their levels can be compared
+SILENT = {'loop', 'stats', 'fleetout'}      # tasks that send nothing to a path of their own
+BY_CLOCK = {'deadman', 'stats', 'unaligned', 'inhibited', 'silenced', 'service', 'scraped', 'up', 'norows'}    # only their levels can be compared
 BY_PEOPLE = {'silenced', 'service', 'taken'}
 SILENCE = {'id': 'work', 'topic': 'services', 'tags': {'host': 'h[012]'}, 'duration': '1h', 'comment': 'maintenance'}
 
 
-def script(task: str, url: str, interval: int) -> str:
-    text = TASKS[task].replace('URL', f'{url}/{task}')
+def script(task: str, template: str, url: str, interval: int) -> str:
+    text = template.replace('URL', f'{url}/{task}')
     return re.sub(r'<(\d+)>', lambda ticks: f'{int(ticks[1]) * interval}s', text)
 
 
 def actions(url: str, interval: int) -> list[tuple[int, str, str, dict | None]]:
     """What people do: tick, method, path, body."""
-    changed = script('redefined', url, interval).replace("'first'", "'second'")
+    changed = script('redefined', TASKS['redefined'], url, interval).replace("'first'", "'second'")
     return [(15, 'POST', '/alerts/take', {'alerts': [{'topic': 'raid', 'id': 'h0'}], 'by': 'ann'}),
             (17, 'POST', '/alerts/silences', SILENCE),
             (CHANGE, 'PATCH', '/tasks/redefined', {'script': changed, 'reload': True}),
