@@ -420,6 +420,7 @@ struct input {
     int64_t brought_ns; /* on the leader: the time of the latest entry with brought points */
     int64_t leader_ns;  /* the cluster's clock when the leader sent the latest entry; 0: none has come in this view */
     uint64_t fed;       /* seconds in which the log got data */
+    int64_t fed_at;     /* when that number last changed; 0: it has not */
     int64_t fed_second; /* the latest of them that this member has counted, by the cluster's clock */
     uint64_t fed_index; /* the first entry that has this number */
     int64_t unsure_at;  /* since when it misses as many members as are with it; 0: it does not */

@@ -95,6 +95,8 @@ void input_on_entry(struct kap_delivery *d, struct reader *r)
     d->input.position_ns = position_ns;
     d->input.clock_ns = clock_ns;
     follow_clock(d, now_ns);
+    if (fed > d->input.fed && r->in.n)
+        d->input.fed_at = d->now;
     d->input.fed = fed;
     read_entry(d, digest, r->in);
 }
@@ -105,6 +107,7 @@ static void count_fed(struct kap_delivery *d)
 {
     if (d->input.clock_ns / KAP_S != d->input.fed_second && !d->view.rival_at) {
         d->input.fed++;
+        d->input.fed_at = d->now;
         d->input.fed_second = d->input.clock_ns / KAP_S;
         d->input.fed_index = d->log.last + 1;
     }
@@ -238,9 +241,11 @@ static void note_data(struct kap_delivery *d)
         d->input.data_at = d->now;
 }
 
+/* Rows do not make up for writes that have stopped with the other members: a `deadman` on these would alert. */
 void input_note_rows(struct kap_delivery *d)
 {
-    note_data(d);
+    if (!d->input.fed_at || d->now - d->input.fed_at > KAP_CUT_OFF_NS)
+        note_data(d);
     weight_add(d, 1, d->now);
 }
 
