@@ -147,6 +147,7 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
                                              .services = &d->services.api,
                                              .log = d->input_log,
                                              .standby = d->services.standby,
+                                             .median_clock = kap_cluster_get_median_clock(d->cluster),
                                              .stores_responses = d->services.api.alerts_are_stored,
                                              .task_redundancy = cluster->task_redundancy,
                                              .definitions = d->definitions,

@@ -175,6 +175,29 @@ TEST(responses_of_any_size_reach_all)
         judge(world_new(1, 3, sizes[i]), 0, 2 * STEP_NS);
 }
 
+/* One of two members is cut off. If clients have written only to it, a tick would make a `deadman` alert. */
+TEST(rows_release_the_ticks_of_a_cluster_without_writes)
+{
+    for (int had_writes = 0; had_writes <= 1; had_writes++) {
+        struct members *m = members_new(1, &(struct members_options){ .members = 2 });
+        members_run(m, 8 * KAP_S);
+        members_feed(m, had_writes, KAP_S, KAP_S);
+        members_run(m, 3 * KAP_S);
+        members_cut(m, 1, true);
+        members_run(m, 6 * KAP_S);
+        const int64_t before_ns = members_latest_entry(m, 0).clock_ns;
+        struct replica r = { .call = { 1, 1, MOST_NS, on_answer }, .step = WAITS };
+        members_tick(m, 0, false);
+        kap_delivery_begin_call(m->nodes[0].core, &r.call);
+        kap_buf_adds(&r.call.response.data, "rows");
+        kap_delivery_end_call(m->nodes[0].core, &r.call, true);
+        kap_buf_done(&r.call.response.data);
+        members_run(m, 4 * KAP_S);
+        assert_int_equal(members_latest_entry(m, 0).clock_ns == before_ns, had_writes);
+        members_free(m);
+    }
+}
+
 TEST(equal_calls_are_made_each_time)
 {
     struct world *w = world_new(1, 3, 8);

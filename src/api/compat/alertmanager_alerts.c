@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/data/point.h"
 #include "api/compat/routes.h"
+#include "cluster/alerts/alerts.h"
 #include "cluster/alerts/alerts_api.h"
 #include "config/config.h"
 

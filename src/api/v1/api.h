@@ -73,6 +73,4 @@ struct kap_api {
  * False: there is no such reason. Does not block. */
 bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf *why);
 
-#define KAP_TASK_ALERTS_TOPIC "kapacitor" /* alerts about tasks that fail */
-
 #endif

@@ -4,6 +4,7 @@
 #include "alerts/state/table.h"
 #include "base/gotime.h"
 #include "base/mem.h"
+#include "cluster/alerts/alerts.h"
 #include "cluster/alerts/alerts_api.h"
 #include "tasks/task.h"
 

@@ -15,6 +15,8 @@
 #include "base/loop.h"
 #include "config/definitions/overrides.h"
 
+#define KAP_TASK_ALERTS_TOPIC "kapacitor" /* of the alerts about the server's own problems */
+
 struct kap_alerts;
 
 struct kap_alerts_options {

@@ -109,13 +109,16 @@ static bool is_superseded(void *ctx, const struct kap_delivery_event *e, bool is
 }
 
 /* The winner has the runs of tasks that began before the partition. Its `stats` nodes, and so `deadman`, need no brought points, and
- * its `aggregate` handlers collect its own events. No task has raised a posted alert, or an end by the table. */
+ * its `aggregate` handlers collect its own events. A member posts its own problems again while they last. Other posted alerts, and
+ * ends by the table, would be lost. */
 static bool is_judged_again(void *ctx, const struct kap_delivery_event *e, const struct kap_delivery_parting *parting)
 {
     struct kap_event *ev = e->form ? kap_event_ref(e->form) : decode(ctx, e);
     int64_t run_ns;
-    bool is_judged = ev && !kap_event_is_posted(ev) && !ev->replayed;
-    if (is_judged && ev->task.n)
+    bool is_judged = ev && !ev->replayed;
+    if (is_judged && kap_event_is_posted(ev))
+        is_judged = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC);
+    else if (is_judged && ev->task.n)
         is_judged = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < parting->wall_ns &&
                     ((int64_t)ev->sequence > parting->brought_after_ns || kap_str_is(ev->name, "stats"));
     kap_event_unref(ev);

@@ -100,9 +100,40 @@ static void on_committed(void *order, enum kap_status status, const char *why)
     ((struct kap_order *)order)->merge.unanswered--;
 }
 
+static bool is_named(const struct kap_line_point *p, const char *measurement)
+{
+    return kap_str_is(kap_sym_str(p->series->family->name), measurement);
+}
+
+/* The input log does not mark scraped points, so they are recognised by the two that a scraper adds. */
+bool order_is_failed_scrape(const struct kap_line_batch *b, size_t i)
+{
+    if (i + 1 >= b->n)
+        return false;
+    const struct kap_line_point *up = &b->points[i];
+    if (!is_named(up, "up") || !is_named(up + 1, "scrape_duration_seconds") || up[1].time_ns != up->time_ns ||
+        up->shape->n != 1 || up->shape->fields[0].v.type != KAP_FLOAT)
+        return false;
+    return (up->shape->whole ? up->shape->fields[0].v.f : b->cells[up->first].f) == 0;
+}
+
+/* `up = 0` is a conclusion of a member that may have had no network. The others have scraped these targets themselves. */
+static void remove_failed_scrapes(struct kap_line_batch *b)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < b->n;) {
+        if (order_is_failed_scrape(b, i))
+            i += 2;
+        else
+            b->points[n++] = b->points[i++];
+    }
+    b->n = n;
+}
+
 static bool propose_unknown(void *order, int64_t position_ns, struct kap_line_batch *b)
 {
     struct kap_order *o = order;
+    remove_failed_scrapes(b);
     kap_lock(&o->known_lock);
     KAP_AUTO_FREE struct kap_mark *marks = kap_known_keep_missing(&o->merge.exchange, b);
     kap_unlock(&o->known_lock);

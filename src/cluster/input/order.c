@@ -210,6 +210,8 @@ static void on_step(void *order, enum kap_delivery_step step)
     const bool has_merged = order_is_in_step(o);
     const unsigned epoch = ++o->epoch;
     note_view(o, has_merged);
+    if (step == KAP_DELIVERY_JOINED)
+        o->joined_ns = kap_clock_wall(o->opts.clock);
     if (step == KAP_DELIVERY_LEFT) {
         order_flag_resent(o);
         return;
@@ -372,9 +374,9 @@ enum kap_status kap_order_start(struct kap_order *o, struct kap_handover *handov
     const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
     const int64_t last_ns = o->opts.log ? kap_input_log_stats(o->opts.log).last_ns : 0;
     o->handover = handover;
-    kap_delivery_set_reader(o->delivery,
-                            &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked,
-                                                           order_store_response, o, judges_after, brings_after });
+    kap_delivery_set_reader(o->delivery, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked,
+                                                                        order_store_response, o, judges_after,
+                                                                        brings_after, o->opts.median_clock });
     kap_delivery_load_input(o->delivery, kap_handover_logged_position(handover));
     set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNCOMMITTED_NS);
     o->runs = kap_thread_start(&o->thread, "cluster input", order_apply_all, o) == 0;

@@ -27,7 +27,7 @@ struct kap_order_options {
     bool stores_responses;
     int64_t task_redundancy;
     struct kap_definitions *definitions;
-    const struct kap_clock *clock;
+    const struct kap_clock *clock, *median_clock;
 };
 
 /* Sets *ret also when it fails. */

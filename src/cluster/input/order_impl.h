@@ -134,6 +134,7 @@ struct kap_order {
     _Atomic unsigned merged;        /* the epoch in which it has all input of its view */
     _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
     _Atomic int64_t known_since_ns; /* kap_known_since() after that entry */
+    _Atomic int64_t joined_ns;      /* when this member last joined a view, by its wall clock */
     _Atomic int64_t paused_at_ns;   /* the position at which it has last begun to wait for an older release */
     _Atomic int64_t first_ns;       /* see kap_handover_feed.first_position */
     _Atomic int64_t merged_ns;      /* see kap_handover_feed.merged_position */
@@ -239,6 +240,7 @@ void order_store_known_at_stop(struct kap_order *o); /* The calls of order_store
 void order_recall_points(struct kap_order *o, int64_t position_ns);
 
 /* merge.c; on that thread */
+bool order_is_failed_scrape(const struct kap_line_batch *b, size_t i); /* from that point on; any thread */
 void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first);
 void order_continue_merge(struct kap_order *o);
 void order_end_merge(struct kap_order *o);

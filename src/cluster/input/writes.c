@@ -392,18 +392,20 @@ void order_sent_all_again(struct kap_order *o)
 /* ---- lines ---- */
 
 /* Lines that arrive while the loop is busy share an entry. Under the lock. */
-static struct order_write *write_for(struct kap_order *o, const struct kap_write *w)
+static struct order_write *write_for(struct kap_order *o, const struct kap_write *w, bool is_of_side)
 {
     struct order_write *last = o->writes ? o->last_write : NULL;
     struct kap_write has;
     if (last && !last->client && !last->w.patience_ns && last->bytes.n + w->body.n < ENTRY_BYTES &&
         order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own &&
-        last->w.is_looped == (w->loop != NULL) && kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
+        last->w.is_of_side == is_of_side && last->w.is_looped == (w->loop != NULL) && kap_str_eq(has.db, w->db) &&
+        kap_str_eq(has.rp, w->rp))
         return last;
     struct kap_write head = *w;
     head.now_ns = kap_clock_wall(o->opts.clock);
     last = KAP_NEW(struct order_write);
     last->w.is_looped = w->loop != NULL;
+    last->w.is_of_side = is_of_side;
     o->looped += w->loop != NULL;
     put_head(&last->bytes, w->is_own ? ORDER_OWN : 0, &head);
     add_write(o, last);
@@ -429,11 +431,22 @@ static size_t make_ticket_for_lines(struct kap_order *o, const struct kap_write 
     return n;
 }
 
+/* A scrape that began while this member was cut off may time out after it has joined. The clock may have been set back. */
+static bool has_joined_since(const struct kap_order *o, int64_t wall_ns)
+{
+    const int64_t joined_ns = o->joined_ns;
+    return wall_ns < joined_ns && joined_ns <= kap_clock_wall(o->opts.clock);
+}
+
 enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write *w, bool may_wait,
                                      struct kap_error *err)
 {
     if (w->body.n > POINT_BYTES)
         return kap_fail(err, KAP_ELIMIT, "in a cluster a scrape or a message may have 24 MiB at most");
+    const struct kap_line_batch *scrape = w->is_scraped && w->parsed ? kap_input_points(w->parsed) : NULL;
+    const bool has_failed = scrape && order_is_failed_scrape(scrape, 0);
+    if (has_failed && has_joined_since(o, scrape->points[0].time_ns))
+        return KAP_OK;
     struct order_ticket ticket;
     const size_t points = make_ticket_for_lines(o, w, &ticket);
     kap_lock(&o->lock);
@@ -442,11 +455,11 @@ enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write
     const bool is_taken = o->write_bytes < LINES_BYTES && !o->is_ended;
     const char *why_not = o->is_ended ? "the server is stopping" : "too many points are waiting for the other members";
     if (is_taken) {
-        struct order_write *to = write_for(o, w);
+        struct order_write *to = write_for(o, w, has_failed);
         order_number_ticket(o, &ticket);
         kap_marks_append(&to->marks, ticket.points.marks, points);
         to->points += points;
-        to->w.points += w->is_own ? 0 : (uint32_t)points;
+        to->w.points += w->is_own || has_failed ? 0 : (uint32_t)points;
         kap_buf_add(&to->bytes, w->body);
         kap_buf_addc(&to->bytes, '\n');
         o->write_bytes += w->body.n + 1;

@@ -423,7 +423,8 @@ static int64_t read_mono(void *cluster)
 
 const struct kap_clock *kap_cluster_get_median_clock(struct kap_cluster *c)
 {
-    c->median_clock = (struct kap_clock){ read_median_wall, read_mono, c };
+    if (!c->median_clock.ctx)
+        c->median_clock = (struct kap_clock){ read_median_wall, read_mono, c };
     return &c->median_clock;
 }
 

@@ -103,7 +103,7 @@ bool kap_cluster_places(struct kap_cluster *c, struct kap_str task);
 bool kap_cluster_has_join(const struct kap_cluster *c); /* [cluster] join */
 bool kap_cluster_is_self(const struct kap_cluster *c, struct kap_str member);
 /* Its wall time is the median of the clocks of this member and the connected ones; of two, the earlier. It is not slewed, and goes
- * back a little with a delayed message. Called once; any thread may read the clock. */
+ * back a little with a delayed message. Called at the start; any thread may read the clock. */
 const struct kap_clock *kap_cluster_get_median_clock(struct kap_cluster *c);
 /* Where all tasks run, as this member sees it now: kap_placement_rank() and _copies() for one. Any thread. */
 struct kap_placement kap_cluster_placement(struct kap_cluster *c);

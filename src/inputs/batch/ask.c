@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/problems.h"
+#include "stream/engine/ordered.h"
 #include "stream/runtime/run.h"
 
 #define QUERY_NS KAP_MINUTE /* when an answer takes longer, another replica asks as well */
@@ -43,6 +44,8 @@ static enum kap_status take_block(void *ctx, struct kap_block *block, struct kap
     enum kap_status st = KAP_OK;
     kap_batch_source_stamp(a->source, d->tick_ns, block);
     d->block = block;
+    if (!d->has_begun && !atomic_load(&a->stopped))
+        kap_engine_fire_before_rows(a->owner->opt.engine, kap_str(a->task), d->tick_ns);
     if (atomic_load(&a->stopped))
         st = kap_fail(err, KAP_ESTATE, "the task is being stopped");
     else

@@ -148,9 +148,12 @@ static void append_empty(struct kap_delivery *d)
 
 /* ---- the cluster's clock, on the leader ---- */
 
+/* The other members outvote a clock that is far off. The median is too unsteady for timers otherwise. */
 static int64_t read_wall_ahead(const struct kap_delivery *d)
 {
-    return kap_clock_wall(d->config.clock) - kap_clock_mono(d->config.clock);
+    const int64_t own_ns = kap_clock_wall(d->config.clock);
+    const int64_t median_ns = d->input.reader.median_clock ? kap_clock_wall(d->input.reader.median_clock) : own_ns;
+    return (llabs(own_ns - median_ns) > CLOCK_JUMPS_NS ? median_ns : own_ns) - kap_clock_mono(d->config.clock);
 }
 
 /* Positions cannot go back, so they would stay in the future after a clock that was wrong for a moment. A leap beyond them waits

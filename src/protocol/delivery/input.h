@@ -53,6 +53,7 @@ struct kap_delivery_reader {
     /* On a loser: it brings its points after this position; INT64_MAX: none. 0: the winner, which has lacked `outside` members
      * for `apart_ns`, may not run all tasks. */
     int64_t (*brings_after)(void *ctx, size_t outside, int64_t apart_ns);
+    const struct kap_clock *median_clock; /* of the members; may be NULL */
 };
 
 /* Before the first input. */

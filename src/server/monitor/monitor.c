@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/timer.h"
+#include "cluster/alerts/alerts.h"
 
 #define ROUND_NS (5 * KAP_S)
 enum {

@@ -105,6 +105,28 @@ void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct k
         send_tick(&e->workers[i], at);
 }
 
+struct firing {
+    struct kap_str task;
+    int64_t until_ns;
+};
+
+static void fire_due_timers(struct kap_worker *w, void *firing)
+{
+    const struct firing *f = firing;
+    struct kap_task *t;
+    while ((t = kap_worker_task(w, f->task, 0)) && kap_shard_next_timer(t->shard) &&
+           kap_shard_next_timer(t->shard) <= f->until_ns)
+        kap_worker_fire_timer(w, t, f->until_ns);
+}
+
+void kap_engine_fire_before_rows(struct kap_engine *e, struct kap_str task, int64_t query_ns)
+{
+    struct kap_worker *w = kap_engine_is_ordered(e) ? kap_task_worker(e, task) : NULL;
+    const int64_t now_ns = kap_engine_now(e);
+    if (w)
+        kap_worker_call(w, fire_due_timers, &(struct firing){ task, KAP_MIN(query_ns, now_ns) });
+}
+
 bool kap_engine_is_idle(const struct kap_engine *e)
 {
     for (unsigned i = 0; i < e->nworkers; i++)

@@ -32,6 +32,10 @@ struct kap_line_batch *kap_input_points(struct kap_input *in);
 /* Takes the input, whether or not there is room: see kap_engine_has_room(). NULL: the entry is a tick. */
 void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct kap_entry_time *at);
 
+/* Rows of queries are no entries, and would pass the ticks that a leader holds: a `deadman` would then find intervals without rows.
+ * This fires the timers of the task that were due at the time of its query. */
+void kap_engine_fire_before_rows(struct kap_engine *e, struct kap_str task, int64_t query_ns);
+
 bool kap_engine_is_idle(const struct kap_engine *e); /* the workers have processed all input; takes no lock */
 
 /* Input so far has times up to this one in the input log, and later input has later times. */
