@@ -410,7 +410,9 @@ static __attribute__((noinline)) const char *read_shuffled(struct kap_line_parse
             break;
     }
     int64_t time_ns = lp->default_ns;
-    if (p < lp->end && *p == ' ' && !(p = timestamp(lp, p + 1, lp->end, &time_ns)))
+    if (p == lp->end || *p != ' ')
+        b->assigned_ns = time_ns;
+    else if (!(p = timestamp(lp, p + 1, lp->end, &time_ns)))
         return NULL;
     const struct kap_line_shape *shape = kap_line_store_sorted(b, s->family, read, n, b->cells + b->ncells);
     if (!shape)

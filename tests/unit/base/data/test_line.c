@@ -623,11 +623,12 @@ TEST_WITH(equal_sets_of_fields_share_a_shape, set_up, tear_down)
     for (size_t set = 0; set < KAP_LINE_FIELDS + 2; set++) {
         KAP_AUTO_BUF struct kap_buf body = { 0 }, got = { 0 }, want = { 0 };
         struct kap_line_batch b = { 0 };
-        struct kap_line_options opts = { .unit_ns = 1 };
+        struct kap_line_options opts = { .unit_ns = 1, .now_ns = 77 };
         for (int i = 0; i < 20; i++)
             add_shuffled_line(&r, set, &body);
-        kap_buf_adds(&body, "shuffled,host=a 0=1,0=2 1\nshuffled,host=a a1=2,0=1i 1");
+        kap_buf_adds(&body, "shuffled,host=a 0=1,0=2 1\nshuffled,host=a a1=2,0=1i");
         assert_int_equal(kap_line_parse(parser, cache, &source, kap_buf_str(&body), &opts, &b, NULL), KAP_OK);
+        assert_int_equal(b.assigned_ns, 77);
         for (size_t i = 10; set < 15 && i < 20; i++)
             assert_ptr_equal(b.points[i].shape, b.points[10].shape);
         show(&got, &b);
