@@ -257,6 +257,11 @@ void kap_connection_refuse(struct kap_connection *c, const char *bytes)
     shutdown(c->fd, SHUT_RDWR);
 }
 
+int64_t kap_connection_get_stage_age(const struct kap_connection *c)
+{
+    return now_ns() - c->since_ns;
+}
+
 void kap_connection_is(struct kap_connection *c, enum kap_connection_stage stage, struct kap_request *rq)
 {
     if (c == NULL)

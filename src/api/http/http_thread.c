@@ -16,6 +16,13 @@
 
 enum { WATCH_MS = 200 };
 
+/* Agents keep their connections, and write every few seconds. To wake all threads and members for each such write costs more than
+ * its points. So a thread with many connections reads them once in a period, unless a client is in a hurry: one that has just
+ * connected, sends a large body, or sends one request after another. */
+#define PERIOD_NS (100 * KAP_MS)
+#define AGENT_IDLE_NS (900 * KAP_MS)
+enum { MANY_CONNECTIONS = 32 };
+
 struct kap_http_thread {
     struct MHD_Daemon *daemon;
     pthread_t thread;
@@ -23,6 +30,7 @@ struct kap_http_thread {
     _Atomic bool stopping;
     struct kap_http_watch *watches;
     int64_t watched_ns;
+    int64_t pauses_until_ns, hurries_until_ns;
     struct kap_admission *admission;
 };
 
@@ -44,12 +52,38 @@ static void wake(struct kap_http_thread *t)
     (void)!write(t->wake, &one, sizeof one);
 }
 
+void kap_http_thread_note_client(int64_t idle_ns)
+{
+    struct kap_http_thread *t = current;
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    if (idle_ns < AGENT_IDLE_NS) {
+        t->hurries_until_ns = now_ns + 2 * PERIOD_NS;
+        t->pauses_until_ns = 0;
+    } else if (now_ns >= t->hurries_until_ns) {
+        t->pauses_until_ns = now_ns - now_ns % PERIOD_NS + PERIOD_NS; /* All threads wake together. */
+    }
+}
+
+static int compute_pause_ms(const struct kap_http_thread *t)
+{
+    const int64_t left_ns = t->pauses_until_ns ? t->pauses_until_ns - kap_clock_mono(&kap_clock_system) : 0;
+    if (left_ns <= 0 ||
+        MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections < MANY_CONNECTIONS)
+        return 0;
+    return (int)(left_ns / KAP_MS) + 1;
+}
+
 static void wait_for_work(struct kap_http_thread *t, int ready, bool writes_wait)
 {
     struct pollfd fds[] = { { .fd = ready, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
     int ms = patience_ms(t->daemon);
     if ((t->watches || writes_wait) && (ms < 0 || ms > WATCH_MS))
         ms = WATCH_MS;
+    const int pause_ms = ms != 0 && !writes_wait ? compute_pause_ms(t) : 0;
+    if (pause_ms) {
+        ms = pause_ms;
+        fds[0].fd = -1;
+    }
     uint64_t count;
     if (ms != 0 && poll(fds, KAP_COUNT(fds), ms) > 0 && fds[1].revents != 0)
         (void)!read(t->wake, &count, sizeof count);

@@ -21,6 +21,9 @@ void kap_http_thread_stop(struct kap_http_thread *t);
 /* The one that calls; NULL on any other thread. */
 struct kap_http_thread *kap_http_thread_current(void);
 
+/* On the thread itself: a client sends something, and had been silent for `idle_ns`. See http_thread.c. */
+void kap_http_thread_note_client(int64_t idle_ns);
+
 /* Any thread: MHD_resume_connection() for a connection of `t`. */
 void kap_http_thread_resume(struct kap_http_thread *t, struct MHD_Connection *conn);
 

@@ -371,6 +371,7 @@ static void connection_changes(void *ctx, struct MHD_Connection *conn, void **so
         return;
     }
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
+    kap_http_thread_note_client(0);
     *socket_ctx = info ? kap_connection_open(h->connections, info->connect_fd) : NULL;
 }
 
@@ -390,6 +391,7 @@ static void *request_begins(void *ctx, const char *uri, struct MHD_Connection *c
     rq->thread = kap_http_thread_current();
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
     rq->connection = info ? info->socket_context : NULL;
+    kap_http_thread_note_client(rq->connection ? kap_connection_get_stage_age(rq->connection) : 0);
     kap_connection_is(rq->connection, KAP_CONNECTION_HEAD, rq);
     if (rq->connection && is_too_long(uri))
         kap_connection_refuse(rq->connection, h->options.https ? NULL : too_long_answer);
@@ -633,6 +635,8 @@ static enum MHD_Result handle(void *ctx, struct MHD_Connection *conn, const char
         if (rq->judged == ADMITTED && is_write(rq) && !kap_admission_admit_piece(rq))
             return MHD_YES;
         kap_connection_is(rq->connection, KAP_CONNECTION_BODY, rq);
+        if (rq->received > CONNECTION_MEMORY_BYTES)
+            kap_http_thread_note_client(0);
         const bool go_on = kap_request_take(rq, data, *n);
         *n = 0;
         return go_on ? MHD_YES : MHD_NO;
