@@ -79,6 +79,16 @@ struct curl_slist *kap_influxdb_set_up(CURL *h, const struct kap_influxdb_settin
     return headers;
 }
 
+#define KEEP_ALIVE_S 2L /* finds a dead connection while the answer is awaited */
+
+void kap_influxdb_watch_connection(CURL *h)
+{
+    kap_http_limit_silence(h);
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPALIVE, 1L);
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPIDLE, KEEP_ALIVE_S);
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPINTVL, KEEP_ALIVE_S);
+}
+
 void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const char *url,
                         const struct kap_influxdb_call *c, struct kap_influxdb_answer *a)
 {
@@ -136,6 +146,7 @@ void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct ka
     for (size_t i = 0; i < s->nurls; i++) {
         const size_t at = (first + i) % s->nurls;
         kap_influxdb_begin(h, s, s->urls[at], c, a);
+        kap_influxdb_watch_connection(h);
         kap_influxdb_end(h, kap_http_perform(h, c->cancel), a);
         if (!kap_influxdb_worth_repeating(a->status)) {
             atomic_store(&s->url, at);

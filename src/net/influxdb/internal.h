@@ -142,6 +142,9 @@ bool kap_influxdb_tick_queues(struct kap_influxdb_sender *s, int64_t now_ns, boo
 /* http.c: a handle for one call, with the connections of others before it; NULL: the client cannot be set up. */
 CURL *kap_influxdb_take_handle(struct kap_influxdb *db);
 void kap_influxdb_give_handle(struct kap_influxdb *db, CURL *h); /* NULL is fine */
+/* Lets a connection fail soon when its packets vanish. The options apply when it is opened, and a scheduled query may reuse it, so
+ * each request on such a handle sets them. */
+void kap_influxdb_watch_connection(CURL *h);
 
 /* http.c: one request to any of the URLs, the last good one first. */
 void kap_influxdb_answer_done(struct kap_influxdb_answer *a);

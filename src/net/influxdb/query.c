@@ -13,7 +13,6 @@
 #include "net/influxdb/read_only.h"
 
 #define REFUSAL_BYTES 4096
-#define KEEP_ALIVE_S 2L /* finds a dead connection while the answer is awaited */
 #define SILENCE_MIN_NS KAP_MINUTE
 #define SILENCE_MAX_NS (24 * KAP_HOUR)
 enum { SILENCES_IN_ALL = 5 }; /* ends a response that trickles */
@@ -90,12 +89,7 @@ static void ask(const struct kap_influxdb_settings *s, const char *url, const ch
     curl_easy_setopt(h, CURLOPT_POSTFIELDS, r->body.n ? r->body.p : "");
     curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, r->total_ms);
-    curl_easy_setopt(h, CURLOPT_TCP_KEEPALIVE, 1L);
-    if (r->interval_ns) { /* A scheduled query can be repeated, also by another member. */
-        kap_http_limit_silence(h);
-        curl_easy_setopt(h, CURLOPT_TCP_KEEPIDLE, KEEP_ALIVE_S);
-        curl_easy_setopt(h, CURLOPT_TCP_KEEPINTVL, KEEP_ALIVE_S);
-    }
+    kap_influxdb_watch_connection(h);
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->why);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, take_answer);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
