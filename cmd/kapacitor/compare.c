@@ -59,7 +59,8 @@ struct comparison {
 /* "http://user:password@host:9092/?p=x" is host:9092. */
 static char *shown_name(const char *name)
 {
-    const struct kap_str shown = kap_url_is_http(kap_str(name)) ? kap_url_split(kap_str(name)).address : kap_str(name);
+    const struct kap_str shown = kap_url_is_http(kap_str(name)) ? kap_url_split_leniently(kap_str(name)).address
+                                                                : kap_str(name);
     return kap_strndup(shown.p, shown.n);
 }
 

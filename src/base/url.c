@@ -34,14 +34,15 @@ static size_t length_before(struct kap_str s, const char *characters)
     return n;
 }
 
-static struct kap_url split_url(struct kap_str text, const char *address_ends)
+/* The first `login_bytes` after the scheme belong to the login in any case. */
+static struct kap_url split_url(struct kap_str text, size_t login_bytes, const char *address_ends)
 {
     struct kap_str s = text.p ? text : KAP_STR("");
     const char *slashes = memmem(s.p, s.n, "://", 3);
     struct kap_url url = { .has_scheme = slashes != NULL };
     url.scheme = cut(&s, slashes ? (size_t)(slashes - s.p) : 0);
     (void)cut(&s, slashes ? 3 : 0);
-    url.address = cut(&s, length_before(s, address_ends));
+    url.address = cut(&s, login_bytes + length_before(kap_strn(s.p + login_bytes, s.n - login_bytes), address_ends));
     url.rest = s;
     url.path = cut(&s, length_before(s, "?#"));
 
@@ -56,21 +57,53 @@ static struct kap_url split_url(struct kap_str text, const char *address_ends)
 
 struct kap_url kap_url_split(struct kap_str text)
 {
-    return split_url(text, "/?#");
+    return split_url(text, 0, "/?#");
 }
 
 struct kap_url kap_url_split_at_slash(struct kap_str text)
 {
-    return split_url(text, "/");
+    return split_url(text, 0, "/");
+}
+
+/* Whether the address and `before`, the rest up to an '@', look like the end of a password. */
+static bool is_within_password(const struct kap_url *url, struct kap_str before)
+{
+    const struct kap_address a = kap_address_split(url->address);
+    if (kap_str_has_prefix(url->address, KAP_STR("[")))
+        return false;
+    const bool has_colon = memchr(url->address.p, ':', url->address.n);
+    if (has_colon && (!a.has_port || kap_address_read_port(url->address) < 1))
+        return true;
+    const bool is_path = before.p[0] == '/';
+    (void)cut(&before, length_before(before, "?"));
+    const bool is_parameter = memchr(before.p, '=', before.n);
+    const bool is_host = memchr(url->address.p, '.', url->address.n) || kap_str_is(a.host, "localhost");
+    return (has_colon || url->has_password || !is_path) && !is_parameter && !(is_host && is_path);
+}
+
+struct kap_url kap_url_split_leniently(struct kap_str text)
+{
+    enum { TRIES = 16 }; /* Then the last '@' is taken, which keeps the time linear. */
+    struct kap_url url = kap_url_split(text);
+    for (int i = 0;; i++) {
+        const char *at = i < TRIES ? memchr(url.rest.p, '@', url.rest.n) : memrchr(url.rest.p, '@', url.rest.n);
+        if (!at || !is_within_password(&url, kap_strn(url.rest.p, (size_t)(at - url.rest.p))))
+            return url;
+        url = split_url(text, (size_t)(at - url.login.p), "/?#");
+    }
+}
+
+void kap_url_add_public(struct kap_buf *out, struct kap_str text)
+{
+    const struct kap_url url = kap_url_split_leniently(text);
+    kap_buf_addf(out, "%.*s%s%.*s%.*s", KAP_STR_ARG(url.scheme), url.has_scheme ? "://" : "", KAP_STR_ARG(url.address),
+                 KAP_STR_ARG(url.path));
 }
 
 struct kap_str kap_url_find_public_address(struct kap_str text)
 {
-    const struct kap_str address = kap_url_split_at_slash(text).address;
-    size_t n = 0;
-    while (n < address.n && address.p[n] != '?' && address.p[n] != '#')
-        n++;
-    return n ? kap_strn(address.p, n) : KAP_STR("(no host)");
+    const struct kap_str address = kap_url_split_leniently(text).address;
+    return address.n ? address : KAP_STR("(no host)");
 }
 
 bool kap_url_is_http(struct kap_str text)

@@ -3,6 +3,7 @@
 #ifndef KAP_BASE_URL_H
 #define KAP_BASE_URL_H
 
+#include "base/buf.h"
 #include "base/error.h"
 #include "base/str.h"
 
@@ -22,6 +23,10 @@ struct kap_url {
 struct kap_url kap_url_split(struct kap_str text);
 /* The same, but only '/' ends the address: the password may contain '?' and '#'. */
 struct kap_url kap_url_split_at_slash(struct kap_str text);
+/* For hiding the login, whose password may contain '/', '?', '#' and '@'. If in doubt, more is taken for the password. */
+struct kap_url kap_url_split_leniently(struct kap_str text);
+/* Appends the URL without its login, query and fragment. */
+void kap_url_add_public(struct kap_buf *out, struct kap_str text);
 /* The host and port, without anything that may be a secret. */
 struct kap_str kap_url_find_public_address(struct kap_str text);
 /* Does the text begin with http:// or https://, in any letter case? */

@@ -14,6 +14,7 @@
 struct kap_client {
     CURL *curl;
     char *base, *query; /* without and with the '?' */
+    char *shown;        /* for messages: the base without the login */
     long timeout_ms;    /* 0: none */
 };
 
@@ -30,12 +31,28 @@ static char *base_of(struct kap_str url)
     return kap_strndup(url.p, url.n);
 }
 
+/* Passwords are pasted as they are, also with characters that would end the login. */
+static void encode_login(const char *text, struct kap_buf *out)
+{
+    const struct kap_url url = kap_url_split_leniently(kap_str(text));
+    const struct kap_str login = kap_strn(url.login.p, url.login.n ? url.login.n - 1 : 0);
+    kap_buf_addn(out, text, (size_t)(login.p - text));
+    kap_percent_encode(out, login, KAP_URL_UNRESERVED ":", KAP_PERCENT_KEEP_ESCAPES);
+    kap_buf_adds(out, login.p + login.n);
+}
+
 enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err)
 {
     url += strspn(url, " \t\r\n"); /* of a secret's file, say */
+    KAP_AUTO_BUF struct kap_buf shown = { 0 }, encoded = { 0 };
+    kap_url_add_public(&shown, kap_str(url));
     if (!kap_url_is_http(kap_str(url)))
-        return kap_fail(err, KAP_EINVAL, "invalid URL \"%s\": it must be http://host:port or https://host:port", url);
+        return kap_fail(err, KAP_EINVAL, "invalid URL \"%.*s\": it must be http://host:port or https://host:port",
+                        KAP_STR_ARG(kap_buf_str(&shown)));
+    encode_login(url, &encoded);
+    url = encoded.p;
     struct kap_client *c = KAP_NEW(struct kap_client);
+    c->shown = base_of(kap_str_trim(kap_buf_str(&shown)));
     const size_t n = strcspn(url, "?");
     const struct kap_str query = kap_str_trim(kap_str(url + n));
     c->query = kap_strndup(query.p, query.n);
@@ -64,6 +81,7 @@ void kap_client_free(struct kap_client *c)
     if (c->curl)
         curl_easy_cleanup(c->curl);
     kap_free(c->base);
+    kap_free(c->shown);
     kap_free(c->query);
     kap_free(c);
 }
@@ -164,7 +182,7 @@ static enum kap_status follow(struct kap_client *c, const char *path, const stru
     curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
     enum kap_status st = KAP_OK;
     if (code != CURLE_OK && !f.ended)
-        st = kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->base,
+        st = kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->shown,
                       problem[0] ? problem : curl_easy_strerror(code));
     else if (!f.ended && (status < 200 || status > 299))
         st = server_says(status, &f.problem, err);
@@ -212,7 +230,7 @@ static enum kap_status timed_out(const struct kap_client *c, const char *method,
 {
     return kap_fail(err, KAP_ETIMEOUT,
                     "no response from the server at %s within %gs%s; -timeout or KAPACITOR_TIMEOUT sets this limit",
-                    c->base, (double)c->timeout_ms / 1000,
+                    c->shown, (double)c->timeout_ms / 1000,
                     strcmp(method, "GET") == 0 ? "" : " (it may still carry out the request)");
 }
 
@@ -243,7 +261,7 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
     if (code == CURLE_OPERATION_TIMEDOUT && c->timeout_ms)
         return timed_out(c, method, err);
     if (code != CURLE_OK)
-        return kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->base,
+        return kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->shown,
                         problem[0] ? problem : curl_easy_strerror(code));
     long status = 0;
     curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
@@ -267,7 +285,7 @@ enum kap_status kap_client_json(struct kap_client *c, const char *method, const 
     json_error_t why;
     json_t *json = answer.n ? json_loadb(answer.p, answer.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &why) : NULL;
     if (answer.n && json == NULL)
-        return kap_fail(err, KAP_EIO, "the response of %s is no JSON: %s (is it a Kapacitor server?)", c->base,
+        return kap_fail(err, KAP_EIO, "the response of %s is no JSON: %s (is it a Kapacitor server?)", c->shown,
                         why.text);
     *ret = json;
     return KAP_OK;

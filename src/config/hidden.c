@@ -38,7 +38,7 @@ static void add_query(struct kap_buf *out, struct kap_str s)
 
 void kap_config_hide(struct kap_str value, struct kap_buf *out)
 {
-    const struct kap_url url = kap_url_split(value);
+    const struct kap_url url = kap_url_split_leniently(value);
     if (!url.has_scheme) {
         kap_buf_add(out, value);
         return;

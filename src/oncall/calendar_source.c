@@ -42,6 +42,7 @@ void kap_calendar_source_hide(struct kap_str calendar, struct kap_buf *out)
 {
     struct kap_url url;
     if (kap_url_parse(calendar, &url, NULL) == KAP_OK)
-        kap_buf_addf(out, "%.*s://%.*s/", KAP_STR_ARG(url.scheme), KAP_STR_ARG(url.address));
+        kap_buf_addf(out, "%.*s://%.*s/", KAP_STR_ARG(url.scheme),
+                     KAP_STR_ARG(kap_url_find_public_address(kap_str_trim(calendar))));
     kap_buf_adds(out, KAP_CONFIG_HIDDEN);
 }

@@ -44,6 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct kap_str text = kap_strn((const char *)data, size);
     struct kap_url url;
     check_parts(kap_url_split(text), text);
+    check_parts(kap_url_split_leniently(text), text);
     check_parts(kap_url_split_at_slash(text), text);
     if (kap_url_parse(text, &url, NULL) == KAP_OK)
         check_parts(url, kap_str_trim(text));

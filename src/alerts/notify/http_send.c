@@ -376,7 +376,7 @@ enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_h
                                      struct kap_error *err)
 {
     kap_http_note_result(s->easy, code);
-    const struct kap_url url = kap_url_split(s->out.url);
+    const struct kap_url url = kap_url_split_leniently(s->out.url);
     const struct kap_str host = url.has_scheme ? url.address : KAP_STR("(no URL)");
     if (s->status == 0 && s->blocked[0] && !s->has_tried && code == CURLE_COULDNT_CONNECT) {
         kap_fail(err, KAP_EIO, "%.*s: %s", KAP_STR_ARG(host), s->blocked);

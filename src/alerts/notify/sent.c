@@ -202,7 +202,7 @@ static bool is_secret_part(struct kap_str s, struct kap_str host, struct kap_str
 
 void kap_sent_url(struct kap_buf *out, struct kap_str url, struct kap_strings secrets)
 {
-    const struct kap_url u = kap_url_split(url);
+    const struct kap_url u = kap_url_split_leniently(url);
     if (!u.has_scheme)
         return;
     kap_buf_addf(out, "%.*s://%.*s", KAP_STR_ARG(u.scheme), KAP_STR_ARG(u.address));

@@ -2,6 +2,7 @@
 
 #include "alerts/handlers/handlers.h"
 #include "alerts/notify/sent.h"
+#include "base/url.h"
 #include "oncall/calendar_source.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -13,11 +14,20 @@
 
 /* --- free text --- */
 
-static size_t url_end(struct kap_str text, size_t i)
+static size_t find_word_end(struct kap_str text, size_t i, const char *ends)
 {
-    while (i < text.n && (unsigned char)text.p[i] > ' ' && !strchr("'\"`<>)]}\\,", text.p[i]))
+    while (i < text.n && (unsigned char)text.p[i] > ' ' && !strchr(ends, text.p[i]))
         i++;
     return i;
+}
+
+/* `i` is at "://". Brackets and commas end a URL, but not its password. */
+static size_t find_url_end(struct kap_str text, size_t i)
+{
+    enum { LOGIN_BYTES = 1024 };
+    const size_t end = find_word_end(kap_strn(text.p, KAP_MIN(text.n, i + LOGIN_BYTES)), i, "'\"");
+    const struct kap_url url = kap_url_split_leniently(kap_strn(text.p + i, end - i));
+    return find_word_end(text, url.has_password ? (size_t)(url.address.p - text.p) : i, "'\"`<>)]}\\,");
 }
 
 /* Leaves the host and the harmless parts of the path. */
@@ -30,7 +40,7 @@ static void hide_urls(struct kap_str text, struct kap_buf *out)
         size_t begin = i;
         while (begin > from && text.p[begin - 1] >= 'a' && text.p[begin - 1] <= 'z')
             begin--;
-        const size_t end = url_end(text, i + 3);
+        const size_t end = find_url_end(text, i);
         kap_buf_addn(out, text.p + from, begin - from);
         kap_sent_url(out, kap_strn(text.p + begin, end - begin), (struct kap_strings){ 0 });
         from = end;

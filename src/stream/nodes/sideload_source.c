@@ -320,7 +320,9 @@ enum kap_status kap_sideload_source_new(const struct kap_services *services, str
         status = load_values(s, services, NULL, err);
     if (status != KAP_OK && s->url) {
         KAP_AUTO_FREE char *cause = kap_strdup(err->msg);
-        (void)kap_fail(err, status, "Error fetching sideload data from %s :: %s", s->url, cause);
+        KAP_AUTO_BUF struct kap_buf url = { 0 };
+        kap_url_add_public(&url, kap_str(s->url));
+        (void)kap_fail(err, status, "Error fetching sideload data from %s :: %s", url.p, cause);
     }
     if (status == KAP_OK)
         *ret = s;

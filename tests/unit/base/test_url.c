@@ -207,3 +207,19 @@ int main(void)
 {
     return run_all_tests(NULL, NULL);
 }
+
+static void check_public_form(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf url = { 0 }, shown = { 0 };
+    kap_buf_adds(&url, "https://ann:");
+    for (size_t n = kap_random_below(r, 12); n > 0; n--)
+        kap_buf_adds(&url, ONE_OF(r, "a", "1", "/", "?", "#", "@", ":", "%", ","));
+    kap_buf_adds(&url, "@a.example:1/b@c?to=d@e");
+    kap_url_add_public(&shown, kap_buf_str(&url));
+    STR_EQ(kap_buf_str(&shown), "https://a.example:1/b@c");
+}
+
+TEST(the_public_form_has_no_part_of_an_unencoded_password)
+{
+    for_seeds(2000, check_public_form);
+}

@@ -129,11 +129,11 @@ TEST(failures_say_what_the_server_said)
     assert_int_equal(kap_client_json(c, "GET", "/page", NULL, &v, &err), KAP_EIO);
     assert_non_null(strstr(err.msg, "is it a Kapacitor server?"));
     kap_client_free(c);
-    c = client("http://127.0.0.1:1");
+    c = client("http://root:a/b?c#d@127.0.0.1:1?p=secret");
     assert_int_equal(kap_client_call(c, "GET", "/ping", NULL, NULL, &err), KAP_ETIMEOUT);
     assert_non_null(strstr(err.msg, "cannot reach the server at http://127.0.0.1:1: "));
     kap_client_free(c);
-    FAILS(kap_client_new("localhost:9092", false, &c, &err), &err,
+    FAILS(kap_client_new("root:secret@localhost:9092", false, &c, &err), &err,
           "invalid URL \"localhost:9092\": it must be http://host:port or https://host:port");
 }
 
