@@ -1,4 +1,5 @@
 /* Whether sections are sound, each for itself and together. */
+#include "alerts/notify/link.h"
 #include "base/mem.h"
 #include "config/internal.h"
 #include "config/section.h"
@@ -199,8 +200,27 @@ static void note_unused(struct kap_config *c, const struct kap_config_state *s, 
     }
 }
 
+/* A link is not worth a server that does not start. */
+static void note_console_urls(struct kap_config *c)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_config_http *http = kap_config_section(c, "http");
+    for (struct kap_str list = http->console_url, url; list.n;) {
+        const struct kap_str item = kap_str_item(&list);
+        struct kap_error err;
+        if (item.n == 0)
+            continue;
+        if (kap_console_url_read(item, arena, &url, &err) != KAP_OK)
+            kap_config_note(c, KAP_LOG_WARN, "[http]: console-url: %s; notifications have no links to it", err.msg);
+        else if (url.n != item.n)
+            kap_config_note(c, KAP_LOG_WARN,
+                            "[http]: console-url: a URL has no scheme, so its links begin with http://");
+    }
+}
+
 void kap_config_foresee(struct kap_config *c)
 {
+    note_console_urls(c);
     for (size_t k = 0; k < c->nstates; k++) {
         const struct kap_config_state *s = &c->states[k];
         for (size_t i = 0; i < s->n; i++)

@@ -124,29 +124,12 @@ static enum kap_status check_proxies(const struct kap_config_http *c, struct kap
                           "user-header needs trusted-proxies, the networks of the proxies that set it");
 }
 
-/* Links are made by appending a path to each of these URLs. */
-static enum kap_status check_console_urls(struct kap_str list, struct kap_error *err)
-{
-    while (list.n) {
-        const struct kap_str item = kap_str_item(&list);
-        struct kap_url url;
-        if (item.n == 0)
-            continue;
-        if (kap_url_parse_http(item, &url, err) != KAP_OK)
-            return kap_wrap(err, "console-url");
-        if (memchr(url.rest.p, ' ', url.rest.n) || url.path.n < url.rest.n)
-            return kap_fail(err, KAP_EINVAL, "console-url: the URL must not contain a space, a query or a fragment");
-    }
-    return KAP_OK;
-}
-
 static enum kap_status check_http(const void *config, struct kap_error *err)
 {
     const struct kap_strings *origins = &((const struct kap_config_http *)config)->allowed_origins;
     for (size_t i = 0; i < origins->n; i++)
         KAP_TRY(check_origin(origins->v[i], err));
     KAP_TRY(check_proxies(config, err));
-    KAP_TRY(check_console_urls(((const struct kap_config_http *)config)->console_url, err));
     const struct kap_str address = ((const struct kap_config_http *)config)->bind_address;
     return kap_address_read_port(address) >= 0
                ? KAP_OK

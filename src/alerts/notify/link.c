@@ -31,13 +31,24 @@ bool kap_template_has_link(struct kap_str text)
     return text.n && memmem(text.p, text.n, ".Link", 5);
 }
 
+enum kap_status kap_console_url_read(struct kap_str item, struct kap_arena *arena, struct kap_str *ret,
+                                     struct kap_error *err)
+{
+    struct kap_url url = kap_url_split(item);
+    *ret = kap_str(kap_arena_printf(arena, "%s%.*s", url.has_scheme ? "" : "http://", KAP_STR_ARG(item)));
+    KAP_TRY(kap_url_parse_http(*ret, &url, err));
+    if (memchr(url.rest.p, ' ', url.rest.n) || url.path.n < url.rest.n)
+        return kap_fail(err, KAP_EINVAL, "the URL must not contain a space, a query or a fragment");
+    return KAP_OK;
+}
+
 struct kap_strings kap_console_urls(struct kap_str console_url, struct kap_arena *arena)
 {
     struct kap_strings ret = { KAP_ARENA_ARRAY(arena, struct kap_str, KAP_CONSOLES_MAX), 0 };
     while (console_url.n && ret.n < KAP_CONSOLES_MAX) {
         const struct kap_str url = kap_str_item(&console_url);
-        if (url.n)
-            ret.v[ret.n++] = kap_arena_str(arena, url);
+        if (kap_console_url_read(url, arena, &ret.v[ret.n], NULL) == KAP_OK)
+            ret.n++;
     }
     return ret;
 }

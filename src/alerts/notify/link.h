@@ -13,6 +13,9 @@ enum { KAP_CONSOLES_MAX = 8 };
 
 /* The URLs in `console-url`, which are separated by commas. At most KAP_CONSOLES_MAX. */
 struct kap_strings kap_console_urls(struct kap_str console_url, struct kap_arena *arena);
+/* Reads one of them into `arena`; without a scheme it gets http://. KAP_EINVAL: no path can be appended to it. */
+enum kap_status kap_console_url_read(struct kap_str item, struct kap_arena *arena, struct kap_str *ret,
+                                     struct kap_error *err);
 /* CONSOLE/alerts/TOPIC/ID, each part escaped. */
 void kap_alert_link(struct kap_str console_url, struct kap_str topic, struct kap_str id, struct kap_buf *out);
 /* Whether a template may contain {{ .Link }}. The link is generated only for those. */

@@ -335,6 +335,16 @@ TEST(secrets_are_shown_as_booleans)
     kap_config_free(c);
 }
 
+TEST(unusable_console_urls_are_warnings)
+{
+    const struct kap_config_note *notes;
+    struct kap_config *c = load("[http]\nconsole-url='a:9092, https://b, http://c/?x'\n", NULL);
+    assert_int_equal(kap_config_notes(c, &notes), 2);
+    assert_non_null(strstr(notes[0].text.p, "has no scheme"));
+    assert_non_null(strstr(notes[1].text.p, "must not contain a space, a query"));
+    kap_config_free(c);
+}
+
 TEST(secrets_within_urls_and_headers_are_hidden)
 {
     static const char *const urls[][2] = {
@@ -344,6 +354,12 @@ TEST(secrets_within_urls_and_headers_are_hidden)
         { "http://h?token=pw", "http://h?token=xxxxx" },
         { "http://u@h/a:b@c", "http://u@h/a:b@c" },
         { "https://h/{{ .ID }}", "https://h/{{ .ID }}" },
+        { "http://u:a/b#c?d@h/x?to=a@b&token=pw", "http://u:xxxxx@h/x?to=a@b&token=xxxxx" },
+        { "http://u:12#3@h", "http://u:xxxxx@h" },
+        { "http://u:12/3@h", "http://u:xxxxx@h" },
+        { "http://u:p@w/d@h", "http://u:xxxxx@h" },
+        { "http://h.example:80/a@b", "http://h.example:80/a@b" },
+        { "http://[::1]:80/a@b", "http://[::1]:80/a@b" },
         { "a:b@c", "a:b@c" },
         { "", "" },
     };

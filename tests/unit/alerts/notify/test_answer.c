@@ -95,7 +95,7 @@ TEST(links_lead_to_members_that_run)
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_handler_env env = { 0 };
     has_links(&env, KAP_LEVEL_CRITICAL, "");
-    env.links.consoles = kap_console_urls(KAP_STR(" http://a:9092/ ,, https://b/kap"), arena);
+    env.links.consoles = kap_console_urls(KAP_STR(" a:9092/ ,, ftp://c, https://b/kap"), arena);
     has_links(&env, KAP_LEVEL_CRITICAL,
               "Open=http://a:9092/alerts/disk/db%207%3A%2Fvar\nat b=https://b/kap/alerts/disk/db%207%3A%2Fvar\n");
     env.links.token = token_of_handler;
