@@ -1,6 +1,8 @@
 #include "server/backup.h"
 
+#include "alerts/state/table.h"
 #include "api/v1/resource.h"
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -12,6 +14,7 @@
 #include "storage/backup_alerts.h"
 #include "storage/backup_audit.h"
 #include "storage/catalog_db.h"
+#include "storage/damage.h"
 #include "storage/restore.h"
 
 #include <errno.h>
@@ -37,7 +40,7 @@ static enum kap_status open_copy(const char *path, int *ret_fd, uint64_t *ret_by
 }
 
 struct open_alert {
-    struct kap_str packed;
+    struct kap_str topic, id, state;
     struct open_alert *next;
 };
 
@@ -46,24 +49,17 @@ struct open_alerts {
     struct open_alert *first, **last;
 };
 
-static void note_open(void *ctx, struct kap_str packed)
+static void note_open(void *ctx, struct kap_row_name row, struct kap_str packed)
 {
     struct open_alerts *all = ctx;
     struct open_alert *one = KAP_ARENA_NEW(all->arena, struct open_alert);
-    one->packed = kap_arena_str(all->arena, packed);
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    kap_alerts_wrap_row(packed, &state);
+    one->topic = kap_arena_str(all->arena, row.topic);
+    one->id = kap_arena_str(all->arena, row.id);
+    one->state = kap_arena_str(all->arena, kap_buf_str(&state));
     *all->last = one;
     all->last = &one->next;
-}
-
-static void add_open(struct kap_backup_alerts *to, struct kap_str packed)
-{
-    struct kap_event *ev;
-    KAP_AUTO_BUF struct kap_buf state = { 0 };
-    if (kap_event_decode(packed, &ev, NULL) != KAP_OK)
-        return;
-    kap_alerts_pack_state(ev, &state);
-    kap_backup_alerts_add(to, ev->topic, ev->id, kap_buf_str(&state));
-    kap_event_unref(ev);
 }
 
 /* All of one moment, which is before that of the definitions: no alert is missing whose task is there. */
@@ -72,13 +68,13 @@ static enum kap_status copy(struct kap_cluster *c, struct kap_alerts *a, const c
     struct open_alerts all = { .arena = kap_arena_new() };
     struct kap_backup_alerts *to;
     all.last = &all.first;
-    kap_topics_each_event(kap_alerts_topics(a), KAP_LEVEL_INFO, note_open, &all);
+    kap_topics_pack_open_rows(kap_alerts_topics(a), note_open, &all);
     enum kap_status st = kap_cluster_copy_definitions(c, path, err);
     if (st == KAP_OK)
         st = kap_backup_alerts_begin(path, &to, err);
     if (st == KAP_OK) {
         for (const struct open_alert *one = all.first; one; one = one->next)
-            add_open(to, one->packed);
+            kap_backup_alerts_add(to, one->topic, one->id, one->state);
         st = kap_backup_alerts_end(to, err);
     }
     kap_arena_free(all.arena);
@@ -119,23 +115,14 @@ static enum kap_status make_backup(struct kap_cluster *c, struct kap_alerts *a, 
 struct taking {
     const char *data_dir;
     struct kap_alert_db *db; /* NULL: there was no alert yet */
-    struct kap_map *known;   /* topic, a zero byte and ID -> time of the latest event */
+    struct kap_map *known;   /* topic, a zero byte and ID -> struct kap_row_times */
+    /* alert.db has all changes of the backup's alerts up to this time. If it lacks such an alert, that has ended and was
+     * forgotten. INT64_MIN: the backup is of another server, or alert.db has lost rows. */
+    int64_t complete_until_ns;
     size_t n;
     enum kap_status status;
     struct kap_error *err;
 };
-
-/* In the store a hash and a version stand in front of the event. */
-static bool read_time(struct kap_str state, int64_t *ret_ns)
-{
-    enum { IN_FRONT = sizeof(uint64_t) + 1 };
-    struct kap_event *ev;
-    if (state.n <= IN_FRONT || kap_event_decode(kap_strn(state.p + IN_FRONT, state.n - IN_FRONT), &ev, NULL) != KAP_OK)
-        return false;
-    *ret_ns = ev->time_ns;
-    kap_event_unref(ev);
-    return true;
-}
 
 static void key_of(struct kap_buf *key, struct kap_str topic, struct kap_str id)
 {
@@ -153,34 +140,38 @@ static void note_known(void *ctx, struct kap_str topic, struct kap_str id, uint6
 {
     struct taking *t = ctx;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    int64_t time_ns;
-    if (!read_time(state, &time_ns))
+    struct kap_row_times times;
+    if (!kap_packed_row_read_times(kap_alerts_unwrap_row(state), &times))
         return;
     key_of(&key, topic, id);
-    int64_t *at = KAP_NEW(int64_t);
-    *at = time_ns;
+    struct kap_row_times *at = KAP_NEW(struct kap_row_times);
+    *at = times;
     kap_free(kap_map_put(t->known, kap_buf_str(&key), at));
 }
 
 static enum kap_status open_alerts(struct taking *t)
 {
     const struct kap_alert_db_loader loader = { .event = note_event, .state = note_known, .ctx = t };
+    const unsigned damaged = kap_damage_count();
     KAP_TRY(kap_alert_db_open(t->data_dir, &t->db, t->err));
+    if (kap_damage_count() != damaged)
+        t->complete_until_ns = INT64_MIN;
     return kap_alert_db_load(t->db, &loader, t->err);
 }
 
 static void take(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str state)
 {
     struct taking *t = ctx;
-    int64_t time_ns;
+    struct kap_row_times times;
     if (t->status == KAP_OK && !t->db)
         t->status = open_alerts(t);
-    if (t->status != KAP_OK || !read_time(state, &time_ns))
+    if (t->status != KAP_OK || !kap_packed_row_read_times(kap_alerts_unwrap_row(state), &times))
         return;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     key_of(&key, topic, id);
-    const int64_t *known_ns = kap_map_get(t->known, kap_buf_str(&key));
-    if (known_ns && *known_ns >= time_ns)
+    const struct kap_row_times *known = kap_map_get(t->known, kap_buf_str(&key));
+    if (known ? known->event_ns >= times.event_ns || known->changed_ns >= times.changed_ns
+              : times.changed_ns <= t->complete_until_ns)
         return;
     /* Its position in the log of deliveries is after everything that this server knows, so it is sent to other
      * members. */
@@ -197,9 +188,26 @@ static void free_known(struct kap_map *known)
     kap_map_free(known);
 }
 
-static enum kap_status take_alerts(const char *data_dir, struct kap_error *err)
+static int64_t find_latest_write(const char *data_dir)
 {
-    struct taking t = { .data_dir = data_dir, .known = kap_map_new(), .err = err };
+    static const char *const files[] = { "alert.db", "alert.db-wal", "alert.db-redo0", "alert.db-redo1" };
+    int64_t latest_ns = INT64_MIN;
+    for (size_t i = 0; i < KAP_COUNT(files); i++) {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", data_dir, files[i]);
+        struct stat st;
+        if (stat(path, &st) != 0)
+            break;
+        latest_ns = KAP_MAX(latest_ns, st.st_mtim.tv_sec * KAP_S + st.st_mtim.tv_nsec);
+    }
+    return latest_ns;
+}
+
+static enum kap_status take_alerts(const char *data_dir, bool is_own, struct kap_error *err)
+{
+    struct taking t = { .data_dir = data_dir,
+                        .known = kap_map_new(),
+                        .complete_until_ns = is_own ? find_latest_write(data_dir) : INT64_MIN,
+                        .err = err };
     enum kap_status st = kap_backup_alerts_read(data_dir, take, &t, err);
     if (st == KAP_OK)
         st = t.status;
@@ -260,7 +268,7 @@ enum kap_status kap_backup_take_up(const struct kap_restored *r, struct kap_erro
     if (!kap_restore_is_backup(catalog))
         return KAP_OK;
     if (r->takes_alerts)
-        KAP_TRY(take_alerts(r->data_dir, err));
+        KAP_TRY(take_alerts(r->data_dir, kap_restore_has_entry(catalog, KAP_CATALOG_MEMBER, r->server_id), err));
     kap_backup_alerts_drop(r->data_dir);
     KAP_TRY(take_audit(r, catalog, err));
     return leave_old_machine(r, err); /* opens the database: from here on it is this server's */

@@ -16,7 +16,7 @@ struct kap_restored {
     const struct kap_config *config;
 };
 /* Before the stores are opened: if catalog.db is a backup that no server has opened yet, its open alerts are copied
- * to alert.db, except those with a later event there. A server that was alone, on another machine, does not become
+ * to alert.db, except those that have changed or ended there. A server that was alone, on another machine, does not become
  * a member beside this one. */
 enum kap_status kap_backup_take_up(const struct kap_restored *r, struct kap_error *err);
 

@@ -90,6 +90,17 @@ bool kap_restore_is_backup(const char *path)
     return whole && memcmp(head, "SQLite format 3", 16) == 0 && head[WRITE_VERSION] == WITHOUT_LOG;
 }
 
+bool kap_restore_has_entry(const char *path, int kind, const char *id)
+{
+    sqlite3 *db = NULL;
+    char sql[256], found[2] = "";
+    sqlite3_snprintf(sizeof sql, sql, "SELECT 1 FROM entry WHERE kind = %d AND id = %Q AND NOT deleted", kind, id);
+    if (sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL) == SQLITE_OK)
+        ask(db, sql, found, sizeof found);
+    sqlite3_close(db);
+    return found[0];
+}
+
 bool kap_restore_finish(const char *data_dir)
 {
     KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir), *log = kap_asprintf("%s-wal", catalog),

@@ -15,5 +15,7 @@ enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_
 bool kap_restore_finish(const char *data_dir);
 /* Whether a database is a backup that no server has opened yet. */
 bool kap_restore_is_backup(const char *path);
+/* Whether a backup has this entry. The file stays a backup. */
+bool kap_restore_has_entry(const char *path, int kind, const char *id);
 
 #endif

@@ -35,6 +35,26 @@ bool kap_topics_pack_row(struct kap_topics *ts, struct kap_row_name row, struct 
     return st;
 }
 
+void kap_topics_pack_open_rows(struct kap_topics *ts,
+                               void (*fn)(void *ctx, struct kap_row_name row, struct kap_str packed), void *ctx)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    void *topic;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; kap_map_next(ts->topics, &i, NULL, &topic);) {
+        const struct kap_topic *t = topic;
+        const struct kap_state *st;
+        for (size_t k = 0; (st = kap_table_next(&t->states, &k));) {
+            if (st->level == KAP_LEVEL_OK)
+                continue;
+            kap_buf_reset(&packed);
+            pack(ts, t, st, &packed);
+            fn(ctx, (struct kap_row_name){ kap_sym_str(t->name), kap_state_id(st) }, kap_buf_str(&packed));
+        }
+    }
+    kap_unlock(&ts->lock);
+}
+
 void kap_event_pack_row(const struct kap_event *ev, struct kap_buf *out)
 {
     kap_buf_addc(out, EVENT_VERSION);
@@ -66,6 +86,19 @@ bool kap_packed_row_event(struct kap_str packed, struct kap_str *ret)
     const bool is_good = split(packed, &p);
     *ret = p.event;
     return is_good;
+}
+
+bool kap_packed_row_read_times(struct kap_str packed, struct kap_row_times *ret)
+{
+    struct parts p;
+    struct kap_event *ev;
+    if (!split(packed, &p) || kap_event_decode(p.event, &ev, NULL) != KAP_OK)
+        return false;
+    struct kap_occurrence *o = p.cells.n ? kap_occurrence_decode(p.cells) : NULL;
+    *ret = (struct kap_row_times){ ev->time_ns, o ? kap_alert_marks_latest(&o->marks) : ev->time_ns };
+    kap_occurrence_free(o);
+    kap_event_unref(ev);
+    return true;
 }
 
 /* --- loading --- */

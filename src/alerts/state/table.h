@@ -129,6 +129,14 @@ bool kap_topics_pack_row(struct kap_topics *ts, struct kap_row_name row,
 /* A row that has nothing but its event. Its handlers are taken to know that event. */
 void kap_event_pack_row(const struct kap_event *ev, struct kap_buf *out);
 bool kap_packed_row_event(struct kap_str packed, struct kap_str *ret); /* borrowed from it */
+struct kap_row_times {
+    int64_t event_ns;   /* the data time of its event */
+    int64_t changed_ns; /* wall clock: the latest change of its level; event_ns if the row does not have that */
+};
+bool kap_packed_row_read_times(struct kap_str packed, struct kap_row_times *ret);
+/* Calls fn for each row that is not OK, with the lock held. */
+void kap_topics_pack_open_rows(struct kap_topics *ts,
+                               void (*fn)(void *ctx, struct kap_row_name row, struct kap_str packed), void *ctx);
 /* Replaces the row; an empty one deletes it. `from_disk`: at the start. */
 void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed, bool from_disk);
 struct kap_row_merge {

@@ -27,9 +27,19 @@ void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret)
 {
     KAP_AUTO_BUF struct kap_buf event = { 0 };
     kap_event_pack_row(last, &event);
-    const uint64_t version = kap_str_hash(kap_buf_str(&event)); /* equal on all members with the same state */
-    kap_buf_addn(ret, (const char *)&version, sizeof version);
-    kap_buf_add(ret, kap_buf_str(&event));
+    kap_alerts_wrap_row(kap_buf_str(&event), ret);
+}
+
+void kap_alerts_wrap_row(struct kap_str packed, struct kap_buf *out)
+{
+    const uint64_t hash = kap_str_hash(packed);
+    kap_buf_addn(out, &hash, sizeof hash);
+    kap_buf_add(out, packed);
+}
+
+struct kap_str kap_alerts_unwrap_row(struct kap_str state)
+{
+    return state.n > sizeof(uint64_t) ? kap_strn(state.p + sizeof(uint64_t), state.n - sizeof(uint64_t)) : KAP_STR("");
 }
 
 void alerts_topic_drop(void *ctx, struct kap_str topic)

@@ -34,6 +34,9 @@ struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts);
 enum kap_status kap_alerts_open(struct kap_alerts *a, struct kap_error *err);
 /* The state after an event, in the format of the store. */
 void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret);
+/* Between a packed row (alerts/state/table.h) and its stored state, which begins with a hash for earlier versions. */
+void kap_alerts_wrap_row(struct kap_str packed, struct kap_buf *out);
+struct kap_str kap_alerts_unwrap_row(struct kap_str state);
 void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster);
 /* Work has entered or left the quarantine (base/quarantine.h). The loop's thread. */
 void kap_alerts_quarantine_changed(struct kap_alerts *a);

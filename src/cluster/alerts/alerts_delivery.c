@@ -347,13 +347,10 @@ void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_out
 
 /* --- the disk --- */
 
-/* A stored state begins with a hash, by which earlier versions compared states. */
 static void store_state(struct kap_alerts *a, const struct kap_delivery_store *op)
 {
-    const uint64_t version = kap_str_hash(op->blob);
     kap_buf_reset(&a->blob);
-    kap_buf_addn(&a->blob, &version, sizeof version);
-    kap_buf_add(&a->blob, op->blob);
+    kap_alerts_wrap_row(op->blob, &a->blob);
     kap_alert_db_put_state(a->db, op->topic, op->id, op->index, kap_buf_str(&a->blob));
 }
 
@@ -410,9 +407,9 @@ static void load_state(void *ctx, struct kap_str topic, struct kap_str id, uint6
     struct kap_event *ev;
     struct kap_str event;
     struct kap_error err;
-    if (alerts_note_old_record(a, topic, id, blob) || blob.n <= sizeof(uint64_t))
+    if (alerts_note_old_record(a, topic, id, blob))
         return;
-    blob = kap_strn(blob.p + sizeof(uint64_t), blob.n - sizeof(uint64_t));
+    blob = kap_alerts_unwrap_row(blob);
     if (!kap_packed_row_event(blob, &event) || kap_event_decode(event, &ev, &err) != KAP_OK)
         return;
     struct kap_delivery_event latest = alerts_delivery_event(ev);
