@@ -17,6 +17,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 struct arguments {
@@ -30,6 +32,7 @@ static const char usage[] =
     "usage: kapacitord [run] [options]    run the server (the default)\n"
     "       kapacitord config [options]   print the effective configuration\n"
     "       kapacitord restore [-config FILE] BACKUP   replace the definitions by a backup\n"
+    "       kapacitord accept-loss [-config FILE]      continue without the definitions that damage has cost\n"
     "       kapacitord import [-config FILE] [FILE]    at the next start, import the store of Kapacitor 1.5 to "
     "1.8,\n"
     "                                     also beside definitions of this server: the kapacitor.db that [storage] "
@@ -121,12 +124,22 @@ static enum kap_status open_log(const struct kap_config *config, const struct ar
     return kap_log_open(a->log_file ? a->log_file : logging->file.p, err);
 }
 
-static enum kap_status write_pidfile(const char *path, struct kap_error *err)
+/* The file is locked, so a second server neither replaces nor deletes it. *ret_fd is set unless it is a device or a pipe. */
+static enum kap_status write_pidfile(const char *path, int *ret_fd, struct kap_error *err)
 {
-    FILE *f = fopen(path, "we");
-    if (!f || fprintf(f, "%d\n", (int)getpid()) < 0 || fclose(f) != 0)
-        return kap_fail(err, KAP_EIO, "cannot write pidfile %s: %s", path, strerror(errno));
-    return KAP_OK;
+    struct stat st;
+    enum kap_status status = KAP_OK;
+    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+    const bool is_file = fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
+    if (is_file && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        status = kap_fail(err, KAP_ESTATE, "pidfile %s is in use by another kapacitord", path);
+    else if (fd < 0 || (is_file && ftruncate(fd, 0) != 0) || dprintf(fd, "%d\n", (int)getpid()) < 0)
+        status = kap_fail(err, KAP_EIO, "cannot write pidfile %s: %s", path, strerror(errno));
+    if (status == KAP_OK && is_file)
+        *ret_fd = fd;
+    else if (fd >= 0)
+        close(fd);
+    return status;
 }
 
 static void log_notes(const struct kap_config *config)
@@ -161,8 +174,9 @@ static enum kap_status run(int argc, char **argv, struct kap_error *err)
     struct kap_config *config = NULL;
     KAP_TRY(load(&a, &config, err));
     enum kap_status status = open_log(config, &a, false, err);
+    int pid_fd = -1;
     if (status == KAP_OK && a.pidfile)
-        status = write_pidfile(a.pidfile, err);
+        status = write_pidfile(a.pidfile, &pid_fd, err);
     if (status == KAP_OK) {
         kap_log(KAP_LOG_INFO, "run", "kapacitor starting", kap_kv_s("version", KAP_VERSION),
                 kap_kv_s("commit", KAP_COMMIT));
@@ -170,8 +184,10 @@ static enum kap_status run(int argc, char **argv, struct kap_error *err)
         kap_crash_signals_install(KAP_VERSION " (" KAP_COMMIT ")");
         status = kap_daemon_run(config, load_again, &a, err);
     }
-    if (a.pidfile)
+    if (pid_fd >= 0) {
         unlink(a.pidfile);
+        close(pid_fd);
+    }
     kap_config_free(config);
     return status;
 }
@@ -225,6 +241,19 @@ static enum kap_status use_file(int argc, char **argv, bool restores, struct kap
     return st;
 }
 
+static enum kap_status accept_loss(int argc, char **argv, struct kap_error *err)
+{
+    struct arguments a = { 0 };
+    struct kap_config *config = NULL;
+    KAP_TRY(parse(argc, argv, &a, err));
+    KAP_TRY(load(&a, &config, err));
+    const enum kap_status st = kap_daemon_accept_loss(config, err);
+    kap_config_free(config);
+    if (st == KAP_OK)
+        puts("lost definitions now count as deleted; if no admin is left, create one right after the start");
+    return st;
+}
+
 /* By its real path, as the process would otherwise be named "exe". */
 static enum kap_status execute_again(char **argv, struct kap_error *err)
 {
@@ -254,6 +283,8 @@ int main(int argc, char **argv)
         status = print_config(argc, argv, &err);
     else if (strcmp(command, "restore") == 0 || strcmp(command, "import") == 0)
         status = use_file(argc, argv, strcmp(command, "restore") == 0, &err);
+    else if (strcmp(command, "accept-loss") == 0)
+        status = accept_loss(argc, argv, &err);
     else if (strcmp(command, "backtest") == 0) /* by the server itself */
         return kap_daemon_backtest();
     else if (strcmp(command, "version") == 0)

@@ -570,6 +570,16 @@ enum kap_status kap_daemon_import(const struct kap_config *config, const char *f
     return st;
 }
 
+enum kap_status kap_daemon_accept_loss(const struct kap_config *config, struct kap_error *err)
+{
+    struct kap_identity identity;
+    const char *data_dir;
+    KAP_TRY(lock_folder(config, &data_dir, &identity, err));
+    const enum kap_status st = kap_cluster_accept_loss(data_dir, err);
+    kap_identity_close(&identity);
+    return st;
+}
+
 /* What this server must not do, whatever is defined. */
 static enum kap_status apply_limits(const struct kap_config *config, struct kap_error *err)
 {

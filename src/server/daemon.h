@@ -16,6 +16,8 @@ enum kap_status kap_daemon_restore(const struct kap_config *config, const char *
                                    struct kap_error *err);
 /* Likewise: the next start takes over the store of an earlier Kapacitor; NULL: where the configuration says that it is. */
 enum kap_status kap_daemon_import(const struct kap_config *config, const char *file, struct kap_error *err);
+/* Likewise: lets a single server start without the definitions that it has lost. */
+enum kap_status kap_daemon_accept_loss(const struct kap_config *config, struct kap_error *err);
 /* At SIGHUP: reads the configuration again, and opens the log file anew. Owned. */
 typedef enum kap_status (*kap_daemon_reload_fn)(void *ctx, struct kap_config **ret, struct kap_error *err);
 /* The configuration is borrowed until it returns. Failures name what could not be opened. */

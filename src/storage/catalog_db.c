@@ -41,7 +41,6 @@ static const struct kap_db_schema schema = {
     .nmigrations = KAP_COUNT(migrations),
     .statements = statements,
     .nstatements = KAP_COUNT(statements),
-    .keeps_copy = true,
     .damaged_rows = damaged_rows,
 };
 

@@ -119,18 +119,6 @@ int kap_db_define_sum(sqlite3 *sqlite)
                                    NULL);
 }
 
-static enum kap_status keep_copy(struct kap_db *db, int64_t version, struct kap_error *err)
-{
-    KAP_AUTO_FREE char *path = kap_asprintf("%s.version-%lld", db->path, (long long)version);
-    char *sql = sqlite3_mprintf("VACUUM INTO %Q", path);
-    unlink(path); /* of an attempt that did not come to its end */
-    const enum kap_status status = exec(db, sql, "keep a copy of the earlier version", err);
-    sqlite3_free(sql);
-    if (status == KAP_OK)
-        kap_make_private(path);
-    return status;
-}
-
 static enum kap_status migrate(struct kap_db *db, struct kap_error *err)
 {
     int64_t version = 0;
@@ -141,8 +129,6 @@ static enum kap_status migrate(struct kap_db *db, struct kap_error *err)
                         db->path, (long long)version, db->schema->nmigrations);
     if (version > 0 && db->schema->keeps_version)
         return KAP_OK;
-    if (version > 0 && (size_t)version < db->schema->nmigrations && db->schema->keeps_copy)
-        KAP_TRY(keep_copy(db, version, err));
     for (size_t i = (size_t)version; i < db->schema->nmigrations; i++) {
         KAP_AUTO_FREE char *sql = kap_asprintf("BEGIN IMMEDIATE;%s;PRAGMA user_version=%zu;COMMIT",
                                                db->schema->migrations[i], i + 1);

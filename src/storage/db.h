@@ -29,7 +29,6 @@ struct kap_db_schema {
     const char *const *statements; /* prepared once, addressed by index */
     size_t nstatements;
     bool keeps_version; /* a file that has a schema keeps it, however old */
-    bool keeps_copy;    /* before a file is migrated: PATH.version-N, for the program that wrote it */
     /* "TABLE WHERE CONDITION" for each table with checksums, then NULL; may be NULL. See db_repair.h. The tables of a
      * schema must differ in their number of columns or in having a rowid, and begin with their primary key. */
     const char *const *damaged_rows;

@@ -135,7 +135,13 @@ class Backups(unittest.TestCase):
     members = Moving.members
 
     def test_a_backup_counts_also_when_the_old_log_lies_beside_it(self):
-        member = self.members('kept').start().members[0]
+        member = self.members('kept').members[0]
+        pidfile = member.folder / 'pid'
+        run = [*member.command(), '-pidfile', pidfile]
+        member.command = lambda: run
+        member.start()
+        self.assertIn('is in use by another kapacitord', subprocess.run(run, capture_output=True, text=True, timeout=30).stderr)
+        self.assertEqual(int(pidfile.read_text()), member.process.pid)
         task = {'id': 'first', 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'script': 'stream|from()|log()'}
         member.post('/tasks', task)
         backup, data = member.folder / 'backup.db', member.folder / 'data'
@@ -158,6 +164,7 @@ class Backups(unittest.TestCase):
         restored(lambda: subprocess.run(command, check=True, capture_output=True))
         self.assertTrue((data / 'catalog.db.before-restore').exists())
         member.stop()
+        self.assertFalse(pidfile.exists())
         (member.folder / 'text').write_text('no backup')
         refused = subprocess.run(command[:-1] + [member.folder / 'text'], capture_output=True, text=True)
         self.assertIn('is damaged, or no backup', refused.stderr)
@@ -195,6 +202,39 @@ class Backups(unittest.TestCase):
         want = [('inline a', 'OK'), ('named a', 'OK')]
         wait_for('the ends are told', lambda: sorted((d.event['id'], d.event['level']) for d in sink.all()) == want, 30)
 
+    def test_a_restore_keeps_later_changes_and_receipts(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        own, fresh = self.members('own', 'fresh').members
+        own.start().post('/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'post', 'options': {'url': sink.url}}]})
+        own.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}]})
+        own.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
+        for id in ('t', 'gone'):
+            own.post('/tasks', {'id': id, 'status': 'enabled', 'script': f"""dbrp "d"."r" stream|from().groupBy('host')|alert()
+                .id('{{{{ .Tags.host }}}}').crit(lambda: "v" > 1).stateChangesOnly().topic('{id}')"""})
+        own.write('m,host=ended v=2 1\nm,host=taken v=2 1', db='d', rp='r')
+        wait_for('both pages', lambda: len(sink.all()) == 2 and own.get('/alerts/events')['total'] == 4)
+        own.post('/alerts/take', {'alerts': [{'topic': 't', 'id': 'taken'}], 'by': 'ann'})
+        wait_delivered([own])
+        backup = own.folder / 'backup.db'
+        own.client('kapacitor', 'backup', str(backup))
+        own.client('kapacitor', 'delete', 'tasks', 'gone')
+        own.client('kapacitor', 'delete', 'topics', 'gone')
+        own.write('m,host=ended v=0 2', db='d', rp='r')
+        wait_for('the recovery', lambda: len(sink.all()) == 3)
+        wait_delivered([own])
+        own.stop()
+        (own.folder / 'data/catalog.db').unlink()
+        self.assertEqual(own.start(wait=False).process.wait(30), 1)
+        for member, open_alerts in ((own, 1), (fresh, 4)):
+            sink.deliveries.clear()
+            subprocess.run([BUILD / 'cmd/kapacitord', 'restore', '-config', member.config, backup], check=True, capture_output=True)
+            self.assertEqual(member.start().get('/alerts/events?state=free,taken')['total'], open_alerts)
+            member.write('m,host=taken v=0 3', db='d', rp='r')
+            wait_for('the recovery', sink.all)
+            member.stop()
+            self.assertEqual([(d.event['id'], d.event['level']) for d in sink.all()], [('taken', 'OK')])
+
     def test_what_is_damaged_is_told(self):
         member = self.members('hurt').start().members[0]
         member.post('/tasks', {'id': 't', 'type': 'stream', 'status': 'enabled', 'dbrps': [{'db': 'd', 'rp': 'r'}],
@@ -206,8 +246,15 @@ class Backups(unittest.TestCase):
         checkpoint.write_bytes(b'x' + checkpoint.read_bytes()[1:])
         member.start()
         wait_for('the task reads its checkpoint', lambda: log_of(member, 'the saved state is lost'))
+        member.write('m v=1', db='d', rp='r')
         member.stop()
         (data / 'catalog.db').write_bytes(b'')
+        accept = [BUILD / 'cmd/kapacitord', 'accept-loss', '-config', member.config]
+        self.assertIn('no start has found a loss', subprocess.run(accept, capture_output=True, text=True).stderr)
+        for _ in range(2):
+            self.assertEqual(member.start(wait=False).process.wait(30), 1)
+        self.assertTrue(log_of(member, 'kapacitord accept-loss') and checkpoint.exists())
+        subprocess.run(accept, check=True, capture_output=True)
         member.start()
         self.assertTrue(log_of(member, 'a single server needs a backup'))
         member.stop()

@@ -9,7 +9,6 @@ import collections
 import json
 import pathlib
 import random
-import sqlite3
 import sys
 import tarfile
 import unittest
@@ -27,7 +26,7 @@ class Upgrade(unittest.TestCase):
         with Cluster(BUILD, names=('serverA',)) as cluster:
             member = cluster.members[0]
             data = member.folder / 'data'
-            data.mkdir(exist_ok=True)
+            member.start().stop()  # The archive has no catalog.
             with tarfile.open(pathlib.Path(__file__).parent / 'alert-db-version-3.tar.gz') as old:
                 old.extractall(data)
             member.start()
@@ -43,9 +42,6 @@ class Upgrade(unittest.TestCase):
             self.assertEqual({e['id']: e['state']['level'] for e in events}, {host: levels[-1] for host, levels in EXPECTED.items()})
             self.assertEqual(events[0]['state']['message'], 'h0 is OK')
             self.assertEqual(member.stop(), 0)
-            with sqlite3.connect(data / 'alert.db.version-3') as copy:
-                self.assertEqual(copy.execute('PRAGMA user_version').fetchone()[0], 3)
-                self.assertEqual(copy.execute('SELECT count(*) FROM event').fetchone()[0], 7)
             member.start()
             self.assertEqual(len(member.get('/alerts/topics/t/events?min-level=OK')['events']), 5)
 

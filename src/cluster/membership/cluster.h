@@ -54,6 +54,8 @@ struct kap_cluster_options {
 enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_lost_rows, struct kap_error *err);
 /* Before the identity is used, which this may change: what a member needs to return after a loss. */
 enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_lost_rows, struct kap_error *err);
+/* After that has refused the start of a single server: its lost definitions count as deleted. */
+enum kap_status kap_cluster_accept_loss(const char *data_dir, struct kap_error *err);
 
 enum kap_cluster_standing {
     KAP_CLUSTER_WORKS,      /* as a member, or alone */

@@ -5,7 +5,10 @@
  *
  * The others accept a member only with its ID and its key. Without them, a server with [cluster] join takes a new
  * identity and joins like an empty one. Its definitions wait in catalog.db.former, and are used only if no other server
- * has any. */
+ * has any.
+ *
+ * A single server has nobody to ask. It would end the alerts of lost tasks, and be open to all without its admin. So it does
+ * not start until a backup is restored or the operator accepts the loss. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/files.h"
@@ -16,8 +19,10 @@
 #include "net/rpc/rpc.pb-c.h"
 #include "net/rpc/wire.h"
 #include "storage/damage.h"
+#include "storage/restore.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define COPIED "server.id.copied" /* This file has an ID that the next start gives up. */
@@ -105,6 +110,7 @@ struct found {
     const char *self;
     struct kap_map *listed; /* IDs of members, also of removed ones */
     size_t members;
+    bool is_incomplete;
     kap_uuid last;
     struct kap_buf key; /* that the list has of this member */
 };
@@ -151,6 +157,7 @@ static enum kap_status mend_list(const struct kap_cluster_options *opts, bool ha
     uint64_t watermark;
     KAP_TRY(kap_catalog_db_open(opts->data_dir, &db, err));
     enum kap_status st = kap_catalog_db_load(db, note_member, f, &watermark, err);
+    f->is_incomplete = has_lost_rows || kap_catalog_db_is_incomplete(db);
     Kap__Rpc__CatalogMessage *copy = read_list(opts->data_dir);
     if (st == KAP_OK && has_lost_rows && !kap_is_shadow()) {
         restore_list(db, copy, f);
@@ -201,7 +208,9 @@ enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_l
                                            "cluster takes them from the others; a "
                                            "single server needs a backup (kapacitord restore)";
     KAP_AUTO_FREE char *path = path_of(data_dir, "catalog.db");
-    if (exists(data_dir, "catalog.db"))
+    struct stat st;
+    /* A first start that is interrupted may leave an empty file, and has not created alert.db yet. */
+    if (stat(path, &st) == 0 && (st.st_size > 0 || exists(data_dir, "alert.db")))
         return kap_catalog_db_repair(data_dir, consequence, ret_has_lost_rows, err);
     *ret_has_lost_rows = exists(data_dir, "alert.db") && !exists(data_dir, "catalog.db.former");
     if (*ret_has_lost_rows)
@@ -242,6 +251,7 @@ enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_l
     const struct kap_config_cluster *config = kap_config_section(opts->config, "cluster");
     KAP_TRY(replace_copied_identity(opts, err));
     struct found f = { .self = opts->identity->server_id, .listed = kap_map_new() };
+    const bool had_others = exists(opts->data_dir, "members");
     const enum kap_status st = mend_list(opts, has_lost_rows, &f, err);
     const bool is_unknown = st == KAP_OK && (has_lost_key(opts, &f) || opts->identity->is_lost) && f.members > 1;
     kap_map_free(f.listed);
@@ -250,10 +260,36 @@ enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_l
         return st;
     if (config->join.n && is_unknown)
         return start_anew(opts, "it has lost its member.key or its ID", err);
-    if (config->join.n && has_lost_rows && f.members == 0)
+    if (config->join.n && has_lost_rows && had_others && f.members <= 1)
         return start_anew(opts, "it has lost its list of members", err);
+    if (f.is_incomplete && f.members <= 1)
+        return kap_fail(
+            err, KAP_ESTATE,
+            "%s/catalog.db was damaged and may lack tasks, handlers or users, and there is no other member to ask: "
+            "run 'kapacitord restore BACKUP', or 'kapacitord accept-loss' to continue without them",
+            opts->data_dir);
     opts->has_lost_identity = is_unknown;
     return KAP_OK;
+}
+
+enum kap_status kap_cluster_accept_loss(const char *data_dir, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = path_of(data_dir, "catalog.db");
+    struct kap_catalog_db *db = NULL;
+    struct stat file;
+    if (exists(data_dir, "members"))
+        return kap_fail(err, KAP_ESTATE, "%s/members lists other members, from which this one takes lost definitions",
+                        data_dir);
+    /* Opening would hide from the next start that the file is missing, empty or a backup. */
+    if (stat(path, &file) == 0 && file.st_size > 0 && !kap_restore_is_backup(path))
+        KAP_TRY(kap_catalog_db_open(data_dir, &db, err));
+    const bool is_incomplete = db && kap_catalog_db_is_incomplete(db);
+    if (is_incomplete)
+        kap_catalog_db_set_incomplete(db, false);
+    const enum kap_status st = is_incomplete ? kap_catalog_db_flush(db, err)
+                                             : kap_fail(err, KAP_ESTATE, "no start has found a loss in %s", path);
+    kap_catalog_db_close(db);
+    return st;
 }
 
 /* ---- former definitions ---- */

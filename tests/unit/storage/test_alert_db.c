@@ -223,25 +223,6 @@ TEST_WITH(test_older_files, make_test_dir, drop_test_dir)
     kap_alert_db_close(db);
 }
 
-/* The program that wrote a file finds it beside the one that was migrated. */
-TEST_WITH(test_a_copy_of_an_older_file_is_kept, make_test_dir, drop_test_dir)
-{
-    char path[256];
-    sqlite3 *copy;
-    sqlite3_stmt *st;
-    snprintf(path, sizeof path, "%s/alert.db.version-2", test_dir);
-    test_older_files(cmocka_state);
-    assert_int_equal(sqlite3_open_v2(path, &copy, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
-    assert_int_equal(sqlite3_prepare_v2(copy,
-                                        "SELECT count(*) FROM delivered, pragma_user_version WHERE user_version = 2",
-                                        -1, &st, NULL),
-                     SQLITE_OK);
-    assert_int_equal(sqlite3_step(st), SQLITE_ROW);
-    assert_int_equal(sqlite3_column_int(st, 0), 2);
-    sqlite3_finalize(st);
-    sqlite3_close(copy);
-}
-
 TEST_WITH(test_topic_states, make_test_dir, drop_test_dir)
 {
     struct kap_alert_db *db = open_db();
