@@ -11,7 +11,8 @@ info:
     with, and the server's own), and CORS headers for requests with an Origin that may read them; OPTIONS is
     answered with 200 everywhere, and with 403 for other origins. Requests that change something are refused with 403 when they come from a web
     page of another origin (docs/operation/security.md). While too many large bodies are under way the answer is 503. IDs are of letters, digits, '-', '.' and '_'. Patterns are those of the shell. A member of a
-    cluster answers for definitions of the whole cluster.
+    cluster answers for definitions of the whole cluster. During an upgrade, requests about open alerts may get 503, and new silences 409
+    (docs/operation/upgrade.md).
 
     Parameters of a query and members of a body that are not described are ignored, as in Kapacitor 1.5, except where a 400 is
     described for them.

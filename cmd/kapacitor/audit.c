@@ -4,6 +4,7 @@
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/printable.h"
 #include "commands.h"
 
 #include <stdio.h>
@@ -35,16 +36,19 @@ static void add_parameter(struct kap_buf *path, const char *name, const char *va
 static void write_change(const json_t *o, struct kap_buf *out)
 {
     const char *who = kap_json_get_cstr(o, "user"), *from = kap_json_get_cstr(o, "address");
-    KAP_AUTO_BUF struct kap_buf time = { 0 };
-    kap_buf_addf(out, "%s %s%s%s %s by %s%s%s at %s\n", kap_command_shorten_time(kap_json_get_cstr(o, "time"), &time),
+    KAP_AUTO_BUF struct kap_buf time = { 0 }, head = { 0 };
+    kap_buf_addf(&head, "%s %s%s%s %s by %s%s%s at %s", kap_command_shorten_time(kap_json_get_cstr(o, "time"), &time),
                  kap_json_get_cstr(o, "kind"), *kap_json_get_cstr(o, "id") ? " " : "", kap_json_get_cstr(o, "id"),
                  kap_json_get_cstr(o, "change"), *who ? who : "(unknown)", *from ? " from " : "", from,
                  kap_json_get_cstr(o, "host"));
+    kap_add_printable(out, kap_buf_str(&head));
     for (const char *line = kap_json_get_cstr(o, "difference"); *line;) {
         const size_t n = strcspn(line, "\n");
-        kap_buf_addf(out, "    %.*s\n", (int)n, line);
+        kap_buf_adds(out, "\n    ");
+        kap_add_printable(out, kap_strn(line, n));
         line += n + (line[n] != '\0');
     }
+    kap_buf_addc(out, '\n');
 }
 
 static int audit(struct kap_client *c, const struct kap_command *self, char **args, size_t n)

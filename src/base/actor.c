@@ -1,5 +1,7 @@
 #include "base/actor.h"
 
+#include "base/printable.h"
+
 static _Thread_local const struct kap_actor *current;
 
 void kap_actor_set(const struct kap_actor *a)
@@ -10,4 +12,14 @@ void kap_actor_set(const struct kap_actor *a)
 const struct kap_actor *kap_actor(void)
 {
     return current;
+}
+
+void kap_actor_note_subject(const char *kind, struct kap_str parent, struct kap_str id)
+{
+    if (!current || !current->subjects)
+        return;
+    KAP_AUTO_BUF struct kap_buf line = { 0 };
+    kap_buf_addf(&line, "%s: %.*s/%.*s", kind, KAP_STR_ARG(parent), KAP_STR_ARG(id));
+    kap_add_printable(current->subjects, kap_buf_str(&line));
+    kap_buf_addc(current->subjects, '\n');
 }

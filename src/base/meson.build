@@ -39,6 +39,7 @@ sources += files(
     'percent.c',
     'pool.c',
     'power.c',
+    'printable.c',
     'problems.c',
     'processors.c',
     'quarantine.c',

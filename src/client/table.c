@@ -1,6 +1,7 @@
 #include "client/table.h"
 
 #include "base/mem.h"
+#include "base/printable.h"
 #include "base/text.h"
 
 #include <locale.h>
@@ -38,25 +39,6 @@ static int width_of(const char *text)
     return all;
 }
 
-/* One line that does nothing to the terminal: what controls it is shown as \n, \x1b. */
-static char *printable(const char *text)
-{
-    struct kap_buf valid = { 0 }, out = { 0 };
-    uint32_t rune;
-    kap_text_add_valid(&valid, kap_str(text));
-    for (size_t i = 0, n; i < valid.n; i += n) {
-        n = kap_utf8_decode(valid.p + i, valid.n - i, &rune);
-        if (rune == '\n' || rune == '\r' || rune == '\t')
-            kap_buf_adds(&out, rune == '\n' ? "\\n" : rune == '\r' ? "\\r" : "\\t");
-        else if (rune < 0x20 || (rune >= 0x7f && rune < 0xa0))
-            kap_buf_addf(&out, "\\x%02x", (unsigned)rune);
-        else
-            kap_buf_addn(&out, valid.p + i, n);
-    }
-    kap_buf_done(&valid);
-    return kap_buf_take(&out);
-}
-
 static void grow(struct kap_table *t, size_t i, const char *cell)
 {
     if (!t->columns[i].fixed && width_of(cell) + 1 > t->widths[i])
@@ -91,7 +73,9 @@ void kap_table_row(struct kap_table *t, const char *const *cells)
 {
     KAP_GROW(t->cells, t->cap, t->ncells + t->n);
     for (size_t i = 0; i < t->n; i++) {
-        t->cells[t->ncells] = printable(cells[i]);
+        struct kap_buf cell = { 0 };
+        kap_add_printable(&cell, kap_str(cells[i]));
+        t->cells[t->ncells] = kap_buf_take(&cell);
         grow(t, i, t->cells[t->ncells++]);
     }
 }

@@ -10,7 +10,7 @@ static enum kap_status take(struct kap_oncall *o, enum kap_oncall_kind kind, con
     KAP_TRY(kap_on_call_read_file(f->text, f->name, &tree, err));
     json_t *had = kap_oncall_get(o, kind, f->name);
     *changed = !json_equal(had, tree);
-    const enum kap_status st = *changed ? kap_oncall_put(o, kind, tree, KAP_HOST_EXEC, NULL, err) : KAP_OK;
+    const enum kap_status st = *changed ? kap_oncall_put(o, kind, tree, KAP_HOST_FULL_ACCESS, NULL, err) : KAP_OK;
     json_decref(had);
     json_decref(tree);
     return st;

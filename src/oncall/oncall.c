@@ -424,16 +424,17 @@ static void drop_old_overrides(struct kap_oncall *o)
 }
 
 /* It looks at what was parsed, because the JSON has several spellings for the same handler. */
-static enum kap_status check_host(const struct parsed *p, enum kap_host_right right, struct kap_error *err)
+static enum kap_status check_host(const struct parsed *p, struct kap_host_access access, struct kap_error *err)
 {
     for (size_t i = 0; p->person && i < p->person->n; i++)
-        KAP_TRY(kap_host_check_handler(right, p->person->contacts[i].handler->type, err));
+        KAP_TRY(kap_host_check_handler(access, p->person->contacts[i].handler->type,
+                                       p->person->contacts[i].handler->options, err));
     const bool reads_file = p->schedule && p->schedule->calendar.n && !oncall_is_url(p->schedule->calendar);
-    return reads_file ? kap_host_check(right, KAP_HOST_READ, "the calendar", err) : KAP_OK;
+    return reads_file ? kap_host_check(access.right, KAP_HOST_READ, "the calendar", err) : KAP_OK;
 }
 
 static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kind kind, json_t *json,
-                                       enum kap_host_right right, struct kap_buf *ret_id, struct kap_error *err)
+                                       struct kap_host_access access, struct kap_buf *ret_id, struct kap_error *err)
 {
     struct parsed p;
     enum kap_status st = KAP_OK;
@@ -444,7 +445,7 @@ static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kin
     if (p.schedule && kap_calendar_source_check(p.schedule->calendar, err) != KAP_OK)
         st = kap_wrap(err, "schedule: \"calendar\"");
     if (st == KAP_OK)
-        st = check_host(&p, right, err);
+        st = check_host(&p, access, err);
     if (st == KAP_OK)
         st = store(o, kind, id_of(&p), json, err);
     if (st == KAP_OK && ret_id)
@@ -454,10 +455,10 @@ static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kin
 }
 
 enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *given,
-                               enum kap_host_right right, struct kap_buf *ret_id, struct kap_error *err)
+                               struct kap_host_access access, struct kap_buf *ret_id, struct kap_error *err)
 {
     json_t *json = json_deep_copy(given);
-    const enum kap_status st = check_and_store(o, kind, json, right, ret_id, err);
+    const enum kap_status st = check_and_store(o, kind, json, access, ret_id, err);
     json_decref(json);
     if (st == KAP_OK && kind == KAP_ONCALL_OVERRIDE)
         drop_old_overrides(o);

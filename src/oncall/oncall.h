@@ -27,7 +27,7 @@ enum kap_oncall_kind { KAP_ONCALL_PERSON, KAP_ONCALL_SCHEDULE, KAP_ONCALL_OVERRI
 /* Defines one, or replaces that of the same ID. An override gets an ID if it has none; `ret_id` may be NULL.
  * KAP_EDENIED: it uses programs or files of the server beyond `right`. */
 enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
-                               enum kap_host_right right, struct kap_buf *ret_id, struct kap_error *err);
+                               struct kap_host_access access, struct kap_buf *ret_id, struct kap_error *err);
 /* Validates a person without a server, and calls fn with each contact. */
 enum kap_status kap_oncall_check_person(const json_t *json, void (*fn)(void *ctx, const struct kap_handler *contact),
                                         void *ctx, struct kap_error *err);

@@ -58,7 +58,7 @@ static enum kap_status adopt_template(struct kap_tasks *t, struct kap_definition
 
 enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_definition *def,
                                             const struct kap_tick_script *script, bool is_template,
-                                            enum kap_host_right right, struct kap_error *err)
+                                            struct kap_host_access access, struct kap_error *err)
 {
     def->type = kap_tick_task_type(script);
     if (def->type == KAP_TASK_INVALID)
@@ -68,7 +68,7 @@ enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_defi
         kap_wrap(err, "invalid TICKscript");
         return KAP_EINVAL;
     }
-    const enum kap_status st = kap_host_check_graph(right, graph, err);
+    const enum kap_status st = kap_host_check_graph(access, graph, err);
     kap_graph_unref(graph);
     return st;
 }
@@ -89,7 +89,7 @@ enum kap_status kap_tasks_request(struct kap_tasks *t, enum kap_definition_kind 
 {
     struct kap_task_request rq;
     KAP_TRY(kap_task_request_parse(body, &rq, err));
-    rq.host_right = author->host_right;
+    rq.access = author->access;
     rq.user = author->user;
     rq.program = author->program;
     kap_tasks_lock_for_request(t);
@@ -121,7 +121,7 @@ static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def,
     KAP_TRY(take_vars(def, rq, err));
     struct kap_tick_script *script;
     KAP_TRY(kap_script_parse(def->script, &script, err));
-    enum kap_status st = kap_definition_check_script(t, def, script, false, rq->host_right, err);
+    enum kap_status st = kap_definition_check_script(t, def, script, false, rq->access, err);
     const struct kap_dbrp *dbrps;
     const size_t n = kap_tick_dbrps(script, &dbrps);
     if (st == KAP_OK && n == 0 && rq->ndbrps == 0)
@@ -224,7 +224,7 @@ static enum kap_status update_rest(struct kap_tasks *t, const struct kap_definit
     if (st == KAP_OK && rq->has_vars)
         st = take_vars(def, rq, err);
     if (st == KAP_OK)
-        st = kap_definition_check_script(t, def, script, false, stays ? KAP_HOST_EXEC : rq->host_right, err);
+        st = kap_definition_check_script(t, def, script, false, stays ? KAP_HOST_FULL_ACCESS : rq->access, err);
     kap_tick_script_free(script);
     return st;
 }

@@ -55,7 +55,7 @@ static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind
 {
     const struct kap_str id = f->name;
     KAP_AUTO_FREE char *program = kap_asprintf("file %s", f->path);
-    const struct kap_task_author author = { .host_right = KAP_HOST_EXEC, .program = kap_str(program) };
+    const struct kap_task_author author = { .access.right = KAP_HOST_EXEC, .program = kap_str(program) };
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     KAP_AUTO_BUF struct kap_buf ignored = { 0 };
     struct kap_task_request rq;
@@ -68,7 +68,7 @@ static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind
             json_object_set_new(tree, "status", json_string("enabled"));
         const struct kap_str text = text_of(tree, &body);
         return is_task ? kap_task_create_by(t, &author, text, &ignored, err)
-                       : kap_template_create(t, text, true, &ignored, err);
+                       : kap_template_create(t, text, KAP_HOST_FULL_ACCESS, &ignored, err);
     }
     json_object_del(tree, "status");
     if (is_task) { /* it takes up its new definition, what did not change in it keeps its state */

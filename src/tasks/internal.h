@@ -135,8 +135,8 @@ struct kap_task_request {
     bool has_vars; /* not empty */
     bool misfit;   /* a value does not fit its type, says vars_error: an error once the variables are used */
     struct kap_error vars_error;
-    enum kap_host_right host_right; /* of who asks */
-    bool reload;                    /* with status disabled: it will be enabled again at once */
+    struct kap_host_access access; /* of who asks */
+    bool reload;                   /* with status disabled: it will be enabled again at once */
     /* for the task's versions */
     struct kap_str note, by, user, program; /* `by`: who, according to the request; `user`: who is logged in */
     int64_t if_version, restore;            /* numbers of versions; 0: not given */
@@ -316,7 +316,7 @@ enum kap_status kap_definition_begin(struct kap_tasks *t, enum kap_definition_ki
 /* The type is the script's, whatever was asked for; then the whole script must make a pipeline, within `right`. */
 enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_definition *def,
                                             const struct kap_tick_script *script, bool is_template,
-                                            enum kap_host_right right, struct kap_error *err);
+                                            struct kap_host_access access, struct kap_error *err);
 /* A script that names its databases must not lose them silently. */
 enum kap_status kap_definition_keep_dbrps(const struct kap_definition *old, const struct kap_task_request *rq,
                                           struct kap_error *err);

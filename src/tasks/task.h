@@ -215,7 +215,7 @@ struct kap_task_view {
 
 /* Who makes a change. The task's versions tell it. */
 struct kap_task_author {
-    enum kap_host_right host_right;
+    struct kap_host_access access;
     struct kap_str user; /* who is logged in; empty: nobody */
     struct kap_str program;
 };
@@ -228,13 +228,14 @@ enum kap_status kap_task_update_by(struct kap_tasks *t, const struct kap_task_au
 static inline enum kap_status kap_task_create(struct kap_tasks *t, struct kap_str body, bool may_exec,
                                               struct kap_buf *out, struct kap_error *err)
 {
-    return kap_task_create_by(t, &(struct kap_task_author){ .host_right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING },
-                              body, out, err);
+    return kap_task_create_by(
+        t, &(struct kap_task_author){ .access.right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING }, body, out, err);
 }
 static inline enum kap_status kap_task_update(struct kap_tasks *t, struct kap_str id, struct kap_str body,
                                               bool may_exec, struct kap_buf *out, struct kap_error *err)
 {
-    return kap_task_update_by(t, &(struct kap_task_author){ .host_right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING },
+    return kap_task_update_by(t,
+                              &(struct kap_task_author){ .access.right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING },
                               id, body, out, err);
 }
 enum { KAP_VERSIONS_MAX = 50 }; /* stored of a task; fewer when they are large */
@@ -248,7 +249,7 @@ enum kap_status kap_task_list(struct kap_tasks *t, const struct kap_task_view *v
                               struct kap_error *err);
 bool kap_task_exists(struct kap_tasks *t, struct kap_str id);
 
-enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, enum kap_host_right right,
+enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, struct kap_host_access access,
                                     struct kap_buf *out, struct kap_error *err);
 enum kap_status kap_template_update_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
                                        struct kap_str body, struct kap_buf *out, struct kap_error *err);
@@ -256,7 +257,8 @@ static inline enum kap_status kap_template_update(struct kap_tasks *t, struct ka
                                                   bool may_exec, struct kap_buf *out, struct kap_error *err)
 {
     return kap_template_update_by(
-        t, &(struct kap_task_author){ .host_right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING }, id, body, out, err);
+        t, &(struct kap_task_author){ .access.right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING }, id, body, out,
+        err);
 }
 enum kap_status kap_template_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err);
 enum kap_status kap_template_show(struct kap_tasks *t, struct kap_str id, const struct kap_task_view *view,

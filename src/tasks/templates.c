@@ -13,7 +13,7 @@ static enum kap_status create(struct kap_tasks *t, struct kap_definition *none, 
     struct kap_tick_script *script;
     enum kap_status st = kap_script_parse(def->script, &script, err);
     if (st == KAP_OK) {
-        st = kap_definition_check_script(t, def, script, true, rq->host_right, err);
+        st = kap_definition_check_script(t, def, script, true, rq->access, err);
         kap_tick_script_free(script);
     }
     if (st == KAP_OK) {
@@ -26,10 +26,10 @@ static enum kap_status create(struct kap_tasks *t, struct kap_definition *none, 
     return st;
 }
 
-enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, enum kap_host_right right,
+enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, struct kap_host_access access,
                                     struct kap_buf *out, struct kap_error *err)
 {
-    const struct kap_task_author author = { .host_right = right };
+    const struct kap_task_author author = { .access = access };
     return kap_tasks_request(t, KAP_DEFINITION_TEMPLATE, NULL, body, &author, create, out, err);
 }
 
@@ -109,10 +109,10 @@ static enum kap_status check_dbrps(struct kap_tasks *t, const struct kap_definit
 /* The tasks of the template are checked too, because the new script may use one of their vars as a path. */
 static enum kap_status check_host(struct kap_tasks *t, const struct kap_definition *old,
                                   const struct kap_definition *tmpl, const struct kap_graph *graph,
-                                  enum kap_host_right right, struct kap_error *err)
+                                  struct kap_host_access access, struct kap_error *err)
 {
     size_t n;
-    enum kap_status st = kap_host_check_graph(right, graph, err);
+    enum kap_status st = kap_host_check_graph(access, graph, err);
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
         if (st == KAP_OK && kap_str_eq(v[i]->template_id, old->id)) {
@@ -122,7 +122,7 @@ static enum kap_status check_host(struct kap_tasks *t, const struct kap_definiti
             def->script = kap_arena_str(def->arena, tmpl->script);
             def->type = tmpl->type;
             if (kap_definition_graph(t, def, false, &of_task, NULL, NULL, &unusable) == KAP_OK &&
-                kap_host_check_graph(right, of_task, err) != KAP_OK)
+                kap_host_check_graph(access, of_task, err) != KAP_OK)
                 st = kap_wrap(err, "task %.*s", KAP_STR_ARG(def->id));
             kap_graph_unref(of_task);
             kap_definition_unref(def);
@@ -162,8 +162,9 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
         kap_wrap(err, "invalid TICKscript");
         st = KAP_EINVAL;
     }
-    if (st == KAP_OK && rq->host_right != KAP_HOST_EXEC && !kap_str_eq(old->script, def->script))
-        st = check_host(t, old, def, graph, rq->host_right, err);
+    if (st == KAP_OK && (rq->access.right != KAP_HOST_EXEC || rq->access.find_guarded_config) &&
+        !kap_str_eq(old->script, def->script))
+        st = check_host(t, old, def, graph, rq->access, err);
     kap_graph_unref(graph);
     if (st == KAP_OK)
         st = check_dbrps(t, old, rq, err);

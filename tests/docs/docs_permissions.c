@@ -129,16 +129,20 @@ static void put_descriptors(struct kap_buf *b, const struct kap_config *config)
     KAP_AUTO_BUF struct kap_buf hidden = { 0 };
     const struct kap_section *s;
     kap_buf_adds(
-        b, "\n## Programs and files\n\n"
-           "These need a permission wherever they are defined: in tasks, templates, topic handlers, contacts of\n"
-           "people and `/config`. Backtests need `file_api` for files that they read. `exec_api` includes `file_api`.\n"
-           "User defined functions need `exec_api`, and a schedule whose calendar is a file needs `file_api`.\n\n"
-           "| kind | name | option | permission |\n|---|---|---|---|\n");
+        b,
+        "\n## Programs and files\n\n"
+        "These need a permission wherever they are defined: in tasks, templates, topic handlers, contacts of\n"
+        "people and `/config`. Backtests need `file_api` for files that they read. `exec_api` includes `file_api`.\n"
+        "User defined functions need `exec_api`, and a schedule whose calendar is a file needs `file_api`.\n"
+        "A `url` needs its permission if the secrets that its section has at that time would go to another server.\n\n"
+        "| kind | name | option | permission |\n|---|---|---|---|\n");
     for (const struct kap_node_type *const *t = kap_node_types; *t; t++)
         put_props(b, &hidden, "node", (*t)->name ? (*t)->name : (*t)->kind, (*t)->props);
     for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++) {
         if ((*t)->uses_host)
             kap_buf_addf(b, "| handler | `%s` | | `exec_api` |\n", (*t)->kind);
+        if ((*t)->url_gets_secrets)
+            kap_buf_addf(b, "| handler | `%s` | `url` | `config_api` |\n", (*t)->kind);
         put_props(b, &hidden, "handler", (*t)->kind, (*t)->props);
     }
     for (size_t i = 0; (s = kap_config_overridable(config, i)); i++)

@@ -73,7 +73,10 @@ class Commands(Table):
         incident = {'incident': row['incident']['id'], 'by': 'ann'}
         self.assertEqual(member.post('/alerts/escalate', incident), {'alerts': 3})
         wait_for('the second step', lambda: self.levels('ben'))
-        self.assertEqual(member.post('/alerts/end', incident), {'alerts': 3})
+        self.assertEqual(member.post('/alerts/end', incident | {'by': 'ann\x1b[31m'}), {'alerts': 3})
+        audit = member.client('kapacitor', 'audit', '-kind', 'alerts')[1]
+        self.assertEqual(sorted(line[-1] for line in audit.splitlines() if line.startswith('    alert: ')), list('aabbcc'), audit)
+        self.assertIn(r'by: ann\x1b[31m', audit)
         wait_for('all have ended', lambda: member.get('/alerts/events?state=ended')['total'] == 3)
 
     def test_a_topic_is_deleted_on_all_members_although_the_leader_dies(self):

@@ -4,6 +4,7 @@
 usage: test_permissions.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
 import base64
+import itertools
 import json
 import pathlib
 import re
@@ -93,6 +94,9 @@ class Permissions(unittest.TestCase):
             if kind == 'section':
                 self.check_section(name, option, [missing] if option == 'files' else missing)
                 continue
+            if needs == 'config_api':
+                self.check_url(name)
+                continue
             if kind == 'handler':
                 call = f"alert().{name}('{next(iter(handlers[name].values()))}')"
                 self.check(needs, 'POST', '/alerts/topics/t/handlers', {'id': name, 'kind': name, 'options': handlers[name]})
@@ -105,6 +109,30 @@ class Permissions(unittest.TestCase):
             self.check(needs, 'POST', '/tasks', {'id': name, 'dbrps': DBRPS, 'script': f'stream|from()|{call}'})
             self.check(needs, 'POST', '/templates', {'id': name, 'script': f'stream|from()|{call}'})
         self.check('file_api', 'POST', '/oncall/schedules', {'id': 's', 'calendar': missing})
+
+    def check_url(self, kind):
+        """The section is disabled, so nothing is sent."""
+        def define(user, url, **options):
+            handler = {'id': f'h{next(numbers)}', 'kind': kind, 'options': {'url': url, **options}}
+            return self.ask(user, 'POST', f'/alerts/topics/{kind}/handlers', handler)[0]
+        numbers, own, other = itertools.count(), self.server.url, 'http://other.invalid'
+        secret = 'token' if kind == 'bigpanda' else 'password'
+        self.assertEqual(define('api', other), 200)
+        self.assertEqual(self.ask('root', 'POST', f'/config/{kind}/', {'set': {'url': own, secret: 'configured'}})[0], 204)
+        self.assertEqual([define('api', url) for url in (own + '/x', other, own + '@other.invalid', '{{ .Message }}')], [200, 403, 403, 403])
+        self.assertEqual(define('all', other), 200)
+        definitions = {'/oncall/people': {'id': kind, 'contacts': [{'kind': kind, 'options': {'url': other}}]}}
+        if kind == 'zenoss':
+            self.assertEqual([define('api', other, password=password) for password in ('own', '{{ "" }}')], [200, 403])
+            script = {'id': kind, 'script': f"""dbrp "d"."r" stream|from()|alert().zenoss().URL('{other}')"""}
+            definitions |= {'/tasks': script, '/templates': script}
+        for path, body in definitions.items():
+            self.assertEqual([self.ask(user, 'POST', path, body)[0] for user in ('api', 'all')], [403, 200], path)
+
+    def test_service_tests_show_keys_only_with_config_api(self):
+        self.ask('root', 'POST', '/config/victorops/', {'set': {'routing-key': 'configured'}})
+        for path in ('/service-tests', '/service-tests/victorops'):
+            self.assertEqual(['"configured"' in self.ask(user, 'GET', path)[1] for user in ('reader', 'api', 'all')], [False, False, True])
 
     def check_section(self, name, option, value):
         """The element is disabled, so nothing is read."""

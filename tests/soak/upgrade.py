@@ -8,6 +8,7 @@ import contextlib
 import http.client
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import threading
@@ -42,14 +43,14 @@ def build_of(commit):
     if given:
         return pathlib.Path(given) / commit
     sources, build = ROOT / 'build' / f'sources-{commit}', ROOT / 'build' / f'release-{commit}'
-    if not (build / 'cmd/kapacitord').exists():
+    if not (build / 'cmd/kapacitor').exists():
         if subprocess.run(['git', '-C', ROOT, 'cat-file', '-e', commit], capture_output=True).returncode:
             raise unittest.SkipTest(f'NOT TESTED: an upgrade from {commit}, which this repository does not have')
         sources.mkdir(exist_ok=True)
         archive = subprocess.run(['git', '-C', ROOT, 'archive', commit], check=True, capture_output=True).stdout
         subprocess.run(['tar', 'x', '-C', sources], input=archive, check=True)
         subprocess.run(['meson', 'setup', build, sources, '--buildtype=release', '-Dtests=false', '-Dwerror=false'], check=True, stdout=subprocess.DEVNULL)
-        subprocess.run(['ninja', '-C', build, '--quiet', 'cmd/kapacitord', 'cmd/kapacitor-ctl'], check=True)
+        subprocess.run(['ninja', '-C', build, '--quiet', 'cmd/kapacitord', 'cmd/kapacitor-ctl', 'cmd/kapacitor'], check=True)
     return build
 
 
@@ -164,6 +165,9 @@ class Upgrade(unittest.TestCase):
             elif member is not members[-1]:
                 wait_for('it says why it waits', lambda m=member: 'until that one is upgraded' in self.status(m)[1], 30)
                 self.assertEqual(member.request('GET', '/ready')[0], 503)
+                for path in ('/kapacitor/v1/alerts/events', '/kapacitor/v1/alerts/topics/t/events', '/api/v2/alerts'):
+                    self.assertEqual(member.request('GET', path)[0], 503)
+                self.assertIn('upgrade the others', member.request('POST', '/kapacitor/v1/alerts/take', {'by': 'ann', 'incident': 'i'})[1])
         self.wait_for_data()
         done.set()
         for thread in threads:
@@ -185,6 +189,61 @@ class Upgrade(unittest.TestCase):
     def test_member_by_member_from_release_3(self):
         self.begin(RELEASE_3)
         self.replace_members(same_protocol=True)
+
+    def set_level(self, member, id, level):
+        """Writes a point, and waits for its notification."""
+        self.sent += 1
+        before = len(self.sink.all())
+        member.write(f'm,id={id} v={0 if level == "OK" else 20} {self.sent}', 'd', 'r', 's')
+        wait_for(f'{id} is {level}', lambda: (id, level) in [(d.event['id'], d.event['level']) for d in self.sink.all()[before:]], 30)
+
+    def test_the_way_back_to_release_3(self):
+        self.begin(RELEASE_3)
+        members = first, *_ = self.cluster.members
+        self.set_level(first, 'ended', 'CRITICAL')
+        self.set_level(first, 'open', 'CRITICAL')
+        wait_settled(members)
+        for member in members:
+            self.assertEqual(member.stop(), 0)
+            shutil.copytree(member.folder / 'data', member.folder / 'data.old')
+            member.build = BUILD
+            self.wait_healthy(member.start())
+            status, text = first.request('POST', '/kapacitor/v1/alerts/silences', {'filter': 'id=other event!=x', 'duration': '1h'})
+            self.assertEqual(status, 200 if member is members[-1] else 409, text)
+        self.set_level(first, 'ended', 'OK')
+        self.set_level(first, 'begun', 'CRITICAL')
+        for member in members:
+            self.assertEqual(member.stop(), 0)
+            shutil.rmtree(member.folder / 'data')
+            (member.folder / 'data.old').rename(member.folder / 'data')
+            member.build = build_of(RELEASE_3)
+        self.sink.deliveries.clear()
+        for member in self.cluster.start().members:
+            self.wait_defined(member)
+            self.wait_healthy(member)
+        events = [('ended', 'OK'), ('open', 'OK'), ('begun', 'CRITICAL'), ('begun', 'OK')]
+        for event in events:
+            self.set_level(first, *event)
+        wait_settled(members)
+        self.assertEqual([(d.event['id'], d.event['level']) for d in self.sink.all()], events)
+
+    def test_a_backup_of_release_3_is_restored(self):
+        self.begin(RELEASE_3)
+        own, backup = self.cluster.members[0], self.cluster.folder / 'backup.db'
+        self.set_level(own, 'ended', 'CRITICAL')
+        self.set_level(own, 'open', 'CRITICAL')
+        wait_settled(self.cluster.members)
+        own.client('kapacitor', 'backup', backup)
+        self.set_level(own, 'ended', 'OK')
+        wait_settled(self.cluster.members)
+        for member in self.cluster.members:
+            member.stop()
+        own.build = BUILD
+        for wanted in (['open'], ['ended', 'open']):  # with its data, and on an empty disk
+            subprocess.run([BUILD / 'cmd/kapacitord', 'restore', '-config', own.config, backup], check=True, capture_output=True)
+            self.assertEqual([e['id'] for e in own.start().get('/alerts/topics/t/events?min-level=INFO')['events']], wanted)
+            own.stop()
+            shutil.rmtree(own.folder / 'data')
 
     def test_protocol_1_is_stopped_as_a_whole(self):
         self.begin(PROTOCOL_1)

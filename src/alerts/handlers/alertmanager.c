@@ -189,6 +189,7 @@ const struct kap_handler_type kap_handler_alertmanager = {
     .props = props,
     .check = check,
     .section = "alertmanager",
+    .url_gets_secrets = true,
     .config_size = sizeof(struct config),
     .config_init = config_init,
     .config_props = config_props,

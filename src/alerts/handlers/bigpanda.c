@@ -169,6 +169,7 @@ const struct kap_handler_type kap_handler_bigpanda = {
     .props = props,
     .check = check,
     .section = "bigpanda",
+    .url_gets_secrets = true,
     .config_size = sizeof(struct config),
     .config_init = config_init,
     .config_props = config_props,

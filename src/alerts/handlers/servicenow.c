@@ -161,6 +161,7 @@ const struct kap_handler_type kap_handler_servicenow = {
     .props = props,
     .check = check,
     .section = "servicenow",
+    .url_gets_secrets = true,
     .config_size = sizeof(struct config),
     .config_init = config_init,
     .config_props = config_props,

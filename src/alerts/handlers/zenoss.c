@@ -187,6 +187,7 @@ const struct kap_handler_type kap_handler_zenoss = {
     .props = props,
     .check = check,
     .section = "zenoss",
+    .url_gets_secrets = true,
     .config_size = sizeof(struct config),
     .config_init = config_init,
     .config_props = config_props,

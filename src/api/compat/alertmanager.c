@@ -2,6 +2,7 @@
  * those of alerts/silences/matcher.h. */
 #include "api/compat/alertmanager.h"
 
+#include "api/v1/upgrade.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -283,7 +284,7 @@ static void list_alerts(const struct kap_api *api, struct kap_request *rq, bool 
 {
     struct query q;
     struct kap_json j;
-    if (!read_query(api, rq, &q))
+    if (kap_api_refuse_outdated_alerts(api, rq) || !read_query(api, rq, &q))
         return;
     struct listing l = { .q = &q, .j = &j, .grouped = grouped };
     kap_reply_json(rq, &j);

@@ -3,6 +3,7 @@
 #include "api/compat/alertmanager.h"
 
 #include "api/v1/problem_checks.h"
+#include "api/v1/upgrade.h"
 #include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -51,6 +52,8 @@ static void write_alert(void *ctx, const struct kap_event *ev)
 
 static void show_alerts(void *ctx, struct kap_request *rq)
 {
+    if (kap_api_refuse_outdated_alerts(ctx, rq))
+        return;
     struct kap_json j;
     begin(rq, &j);
     kap_json_object(&j);
@@ -122,6 +125,8 @@ static void write_rule(void *ctx, const struct kap_task_input *in)
 
 static void show_rules(void *ctx, struct kap_request *rq)
 {
+    if (kap_api_refuse_outdated_alerts(ctx, rq))
+        return;
     const struct kap_api *api = ctx;
     struct kap_json j;
     struct rules r = { .by_task = kap_map_new(), .j = &j, .now_ns = kap_clock_wall(api->clock) };

@@ -5,6 +5,8 @@
 #include "api/console/alert_incident.h"
 #include "api/v1/resource.h"
 
+#include "api/v1/upgrade.h"
+#include "base/actor.h"
 #include "cluster/alerts/alerts_api.h"
 #include "oncall/oncall.h"
 #include "base/duration.h"
@@ -49,6 +51,8 @@ static void add_target(struct targets *t, const struct kap_listed_alert *a)
 {
     if (t->act && !t->act(t, a))
         return;
+    if (t->act)
+        kap_actor_note_subject("alert", kap_sym_str(a->topics[0]), a->id);
     kap_listed_alert_name(a, t->like, t->alerts);
     if (a->former_topic) { /* an acknowledgement that is released or replaced may name it */
         struct kap_listed_alert former = *a;
@@ -154,6 +158,8 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
                                        .fold = fold };
     struct alert_selection s;
     struct kap_error err;
+    if (kap_api_refuse_outdated_alerts(t->api, t->rq))
+        return false;
     if (alert_select(t->api, fold.n ? &q : NULL, kap_request_arena(t->rq), &s, &err) != KAP_OK) {
         kap_reply_failure(t->rq, err.status, &err);
         return false;
@@ -565,9 +571,9 @@ const struct kap_route kap_routes_alert_take[] = {
     { "POST", "/alerts/take", take, KAP_FOR_API, 0, NULL,
       "alerts incident fold filter state level taken-by by to for note if-free" },
     { "POST", "/alerts/end", end_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
-      "alerts incident fold filter state level taken-by by" },
+      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
     { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
-      "alerts incident fold filter state level taken-by by" },
+      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
     { "POST", "/alerts/release", let_go, KAP_FOR_API, 0, NULL, "alerts incident fold filter state level taken-by" },
     { 0 },
 };

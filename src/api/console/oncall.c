@@ -1,6 +1,7 @@
 /* /oncall: who is on call; people, schedules and overrides. */
 #include "oncall/oncall.h"
 
+#include "api/v1/access.h"
 #include "api/v1/validation.h"
 #include "oncall/read.h"
 #include "oncall/calendar_source.h"
@@ -138,7 +139,7 @@ static void put(const struct kap_api *api, struct kap_request *rq, enum kap_onca
     kap_on_call_name_members(json); /* add_maker() looks for "by" */
     if (kind == KAP_ONCALL_OVERRIDE)
         add_maker(rq, json);
-    if (kap_oncall_put(api->oncall, kind, json, kap_request_host_right(rq), &id, &err) != KAP_OK) {
+    if (kap_oncall_put(api->oncall, kind, json, kap_api_get_access(api, rq), &id, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }

@@ -1,4 +1,5 @@
 sources += files(
+    'access.c',
     'activity_known.c',
     'ask.c',
     'backtest_process.c',
@@ -37,6 +38,7 @@ sources += files(
     'subscriptions.c',
     'tasks.c',
     'topics.c',
+    'upgrade.c',
     'users.c',
     'validation.c',
     'vars.c',

@@ -165,12 +165,12 @@ static void replay_query(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_replays[] = {
     { "GET", "/replays", list_replays, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "pattern fields offset limit" },
     { "POST", "/replays", replay_recording, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
-      "id task recording recording-time clock" },
+      "id task recording recording-time clock", .audit = "id task recording" },
     { "GET", "/replays/", show_replay, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "DELETE", "/replays/", delete_replay, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "POST", "/replays/batch", replay_batch, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
-      "id task start stop recording-time clock" },
+      "id task start stop recording-time clock", .audit = "id task recording" },
     { "POST", "/replays/query", replay_query, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
-      "id task query cluster recording-time clock" },
+      "id task query cluster recording-time clock", .audit = "id task recording" },
     { 0 },
 };

@@ -4,6 +4,7 @@
 
 #include "alerts/notify/http_send.h"
 #include "alerts/state/topics.h"
+#include "api/v1/access.h"
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
@@ -115,7 +116,8 @@ static const struct kap_prop *find_option(const struct kap_prop *props, const ch
 }
 
 /* What is tested unless the caller says otherwise: an object. */
-static void show_defaults(struct kap_json *j, const struct kap_api *api, const struct kap_handler_type *type)
+static void show_defaults(struct kap_json *j, const struct kap_api *api, const struct kap_handler_type *type,
+                          bool with_sensitive)
 {
     struct kap_handler_env env;
     KAP_AUTO_FREE char *options = kap_calloc(1, type->options_size);
@@ -134,7 +136,7 @@ static void show_defaults(struct kap_json *j, const struct kap_api *api, const s
         kap_json_key(j, t->name);
         if (t->value)
             kap_json_raw(j, kap_str(t->value));
-        else if (configured && env.config)
+        else if (configured && env.config && (with_sensitive || !configured->sensitive))
             show_option(j, configured, (const char *)env.config + configured->offset);
         else if (own)
             show_option(j, own, options + own->offset);
@@ -152,16 +154,16 @@ static struct kap_str element_option(const char *name)
     return strcmp(name, "scraper") == 0 ? KAP_STR("{\"name\":\"\"}") : KAP_STR("{\"id\":\"\"}");
 }
 
-static void show_options(struct kap_json *j, const struct kap_api *api, const char *name)
+static void show_options(struct kap_json *j, const struct kap_api *api, const char *name, bool with_sensitive)
 {
     const struct kap_handler_type *type = type_of(api, name);
     if (type)
-        show_defaults(j, api, type);
+        show_defaults(j, api, type, with_sensitive);
     else
         kap_json_raw(j, element_option(name));
 }
 
-static void show_service(struct kap_json *j, const struct kap_api *api, const char *name)
+static void show_service(struct kap_json *j, const struct kap_api *api, const struct kap_request *rq, const char *name)
 {
     KAP_AUTO_BUF struct kap_buf href = { 0 };
     kap_buf_addf(&href, KAP_HTTP_BASE "/service-tests/%s", name);
@@ -169,7 +171,7 @@ static void show_service(struct kap_json *j, const struct kap_api *api, const ch
     kap_json_link(j, "link", "self", href.p);
     kap_json_member_cstr(j, "name", name);
     kap_json_key(j, "options");
-    show_options(j, api, name);
+    show_options(j, api, name, kap_api_may_configure(api, rq));
     kap_json_object_end(j);
 }
 
@@ -372,7 +374,7 @@ static json_t *read_options(const struct kap_api *api, const char *name, struct 
     if (json_is_null(options))
         options = json_object(); /* the usual ones: what the stock client sends */
     kap_json_tree_init(&j, &tree);
-    show_options(&j, api, name);
+    show_options(&j, api, name, true);
     json_t *usual = kap_json_tree_done(&j);
     bool good = false;
     remove_unknown(options, usual);
@@ -417,7 +419,7 @@ static void list(void *ctx, struct kap_request *rq)
         if (!any)
             kap_json_array(&j);
         any = true;
-        show_service(&j, api, name);
+        show_service(&j, api, rq, name);
     }
     if (any)
         kap_json_array_end(&j);
@@ -446,7 +448,7 @@ static void show(void *ctx, struct kap_request *rq)
     if (name == NULL)
         return;
     kap_reply_json(rq, &j);
-    show_service(&j, ctx, name);
+    show_service(&j, ctx, rq, name);
     kap_reply_body(rq, 200, NULL);
 }
 

@@ -63,6 +63,6 @@ static void act(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_storage[] = {
     { "GET", "/storage/stores", list, KAP_FOR_API, 0 },
-    { "POST", "/storage/stores/", act, KAP_FOR_API, 0, NULL, "action" },
+    { "POST", "/storage/stores/", act, KAP_FOR_API, 0, NULL, "action", .audit = "action" },
     { NULL, NULL, NULL, 0, 0 },
 };

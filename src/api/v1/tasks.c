@@ -1,5 +1,6 @@
 /* /tasks and /templates: the parameters of requests; all else is the task room's. */
 #include "api/v1/activity_known.h"
+#include "api/v1/access.h"
 #include "api/v1/proxy.h"
 #include "api/v1/proxy_rpc.h"
 #include "api/v1/resource.h"
@@ -94,11 +95,11 @@ static void list_tasks(void *ctx, struct kap_request *rq)
 }
 
 /* The name of the program is the User-Agent up to its version. All browsers are "Mozilla". */
-static struct kap_task_author author_of(const struct kap_request *rq)
+static struct kap_task_author author_of(const struct kap_api *api, const struct kap_request *rq)
 {
     const char *agent = kap_request_header(rq, "User-Agent");
     const struct kap_str program = kap_strn(agent ? agent : "", agent ? strcspn(agent, "/ ") : 0);
-    return (struct kap_task_author){ .host_right = kap_request_host_right(rq),
+    return (struct kap_task_author){ .access = kap_api_get_access(api, rq),
                                      .user = kap_actor() ? kap_actor()->user : kap_request_user(rq),
                                      .program = kap_str_is(program, "Mozilla")           ? KAP_STR("console")
                                                 : kap_str_is(program, "KapacitorClient") ? KAP_STR("kapacitor")
@@ -108,7 +109,7 @@ static struct kap_task_author author_of(const struct kap_request *rq)
 static void create_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    const struct kap_task_author author = author_of(rq);
+    const struct kap_task_author author = author_of(ctx, rq);
     struct kap_error err;
     answer_change(api, rq, kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err),
                   &err);
@@ -217,7 +218,7 @@ static void show_task(void *ctx, struct kap_request *rq)
 static void update_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    const struct kap_task_author author = author_of(rq);
+    const struct kap_task_author author = author_of(ctx, rq);
     struct kap_buf *out = kap_request_out(rq);
     struct kap_error err;
     if (!has_id(rq, "task"))
@@ -267,9 +268,10 @@ static void create_template(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    answer(rq,
-           kap_template_create(api->tasks, kap_request_body(rq), kap_request_host_right(rq), kap_request_out(rq), &err),
-           &err);
+    answer(
+        rq,
+        kap_template_create(api->tasks, kap_request_body(rq), kap_api_get_access(api, rq), kap_request_out(rq), &err),
+        &err);
 }
 
 static void show_template(void *ctx, struct kap_request *rq)
@@ -284,7 +286,7 @@ static void show_template(void *ctx, struct kap_request *rq)
 static void update_template(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    const struct kap_task_author author = author_of(rq);
+    const struct kap_task_author author = author_of(ctx, rq);
     struct kap_error err;
     if (has_id(rq, "template"))
         answer(rq,

@@ -2,8 +2,10 @@
 #include "api/v1/resource.h"
 
 #include "alerts/state/topics.h"
+#include "api/v1/access.h"
 #include "api/v1/patch.h"
 #include "api/v1/segments.h"
+#include "api/v1/upgrade.h"
 #include "api/v1/validation.h"
 #include "base/mem.h"
 #include "cluster/alerts/alerts_api.h"
@@ -62,6 +64,8 @@ static const char *self_link(struct kap_request *rq)
 
 static void list_topics(void *ctx, struct kap_request *rq)
 {
+    if (kap_api_refuse_outdated_alerts(ctx, rq))
+        return;
     const struct kap_api *api = ctx;
     struct kap_json j;
     struct kap_error err;
@@ -106,6 +110,8 @@ static void show(void *ctx, struct kap_request *rq)
     struct kap_json j;
     struct kap_error err = { 0 };
     bool brief;
+    if (t.what != HANDLERS && t.what != ONE_HANDLER && kap_api_refuse_outdated_alerts(ctx, rq))
+        return;
     if (!kap_query_word(rq, "details", "true", "false", &brief))
         return;
     if (hides_options)
@@ -172,20 +178,27 @@ static bool read_spec(struct kap_request *rq, struct kap_str topic, const char *
     return true;
 }
 
-static enum kap_status check_host(const struct kap_api *api, const struct kap_request *rq, const char *kind,
-                                  struct kap_error *err)
+static enum kap_status check_host(const struct kap_api *api, const struct kap_request *rq,
+                                  const struct kap_handler_spec *spec, struct kap_error *err)
 {
     const struct kap_handler_type *const *t = api->handler_types;
-    while (t && *t && strcmp((*t)->kind, kind) != 0)
+    while (t && *t && strcmp((*t)->kind, spec->kind) != 0)
         t++;
-    return t && *t ? kap_host_check_handler(kap_request_host_right(rq), *t, err) : KAP_OK;
+    if (!t || !*t)
+        return KAP_OK;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    KAP_AUTO_FREE void *options = kap_calloc(1, KAP_MAX((*t)->options_size, (size_t)1));
+    if ((*t)->init)
+        (*t)->init(options);
+    (void)kap_handler_options_read(*t, spec->options, options, arena, err); /* Invalid options are refused later. */
+    return kap_host_check_handler(kap_api_get_access(api, rq), *t, options, err);
 }
 
 static void put_spec(const struct kap_api *api, struct kap_request *rq, struct kap_handler_spec *spec,
                      const char *old_id)
 {
     struct kap_error err;
-    if (check_host(api, rq, spec->kind, &err) != KAP_OK) {
+    if (check_host(api, rq, spec, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         kap_handler_spec_done(spec);
         return;

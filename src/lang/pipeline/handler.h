@@ -158,9 +158,10 @@ struct kap_handler_type {
     enum kap_status (*config_check)(const void *config, struct kap_error *err); /* of all else; may be NULL */
     const struct kap_handler_test *tests; /* ends with an empty one; NULL: the service has no test */
     enum kap_deliver deliver;             /* KAP_DELIVER_BY_KIND: all */
-    bool alert_per_level; /* At its service each task and level of an event ID is an alert of its own. */
-    bool uses_host;       /* runs programs or writes files: who defines it needs the right to that */
-    bool config_many;     /* [[section]] */
+    bool alert_per_level;  /* At its service each task and level of an event ID is an alert of its own. */
+    bool uses_host;        /* runs programs or writes files: who defines it needs the right to that */
+    bool url_gets_secrets; /* The option `url` gets the secrets of the section, unless options replace them. */
+    bool config_many;      /* [[section]] */
     /* `global` alone already limits alerts to changes of the level, as in the stock server */
     bool global_is_changes_only;
     bool wants_text;         /* a blank message is refused: it becomes "ID is LEVEL" */

@@ -1,7 +1,11 @@
 #include "lang/pipeline/host.h"
 
+#include "base/url.h"
 #include "lang/pipeline/graph.h"
 #include "lang/pipeline/handler.h"
+
+#include <assert.h>
+#include <strings.h>
 
 enum kap_status kap_host_check(enum kap_host_right has, enum kap_host_right needs, const char *what,
                                struct kap_error *err)
@@ -15,10 +19,49 @@ enum kap_status kap_host_check(enum kap_host_right has, enum kap_host_right need
                     "%s runs programs or writes files of the server: this user lacks the permission exec_api", what);
 }
 
-enum kap_status kap_host_check_handler(enum kap_host_right has, const struct kap_handler_type *type,
-                                       struct kap_error *err)
+static struct kap_str get_option(const struct kap_prop *props, const void *object, const char *option)
 {
-    return kap_host_check(has, type->uses_host ? KAP_HOST_EXEC : KAP_HOST_NOTHING, type->kind, err);
+    for (const struct kap_prop *p = props; p->kind != KAP_PROP_END; p++)
+        if (p->kind == KAP_PROP_STRING && p->option && strcmp(p->option, option) == 0)
+            return kap_str_trim(*(const struct kap_str *)((const char *)object + p->offset));
+    return KAP_STR("");
+}
+
+/* Compares all that precedes the path, as a template in the login could end the host. */
+static bool have_same_origin(struct kap_str a, struct kap_str b)
+{
+    const size_t n = a.n - kap_url_split(a).rest.n;
+    return n && n == b.n - kap_url_split(b).rest.n && strncasecmp(a.p, b.p, n) == 0;
+}
+
+static enum kap_status check_secrets(const struct kap_handler_type *type, const void *options, const void *config,
+                                     struct kap_error *err)
+{
+    assert(!type->config_many);
+    const struct kap_str url = get_option(type->props, options, "url");
+    if (url.n == 0 || have_same_origin(url, get_option(type->config_props, config, "url")))
+        return KAP_OK;
+    for (const struct kap_prop *p = type->config_props; p->kind != KAP_PROP_END; p++) {
+        if (!p->secret || get_option(type->config_props, config, p->option).n == 0)
+            continue;
+        const struct kap_str own = get_option(type->props, options, p->option);
+        if (own.n == 0 || memmem(own.p, own.n, "{{", 2)) /* An empty result of a template means the configured value. */
+            return kap_fail(
+                err, KAP_EDENIED,
+                "the url would send the %s of [%s] to another server: this user lacks the permission config_api",
+                p->option, type->section);
+    }
+    return KAP_OK;
+}
+
+enum kap_status kap_host_check_handler(struct kap_host_access has, const struct kap_handler_type *type,
+                                       const void *options, struct kap_error *err)
+{
+    const void *config = type->url_gets_secrets && has.find_guarded_config ? has.find_guarded_config(has.ctx, type)
+                                                                           : NULL;
+    if (config)
+        KAP_TRY(check_secrets(type, options, config, err));
+    return kap_host_check(has.right, type->uses_host ? KAP_HOST_EXEC : KAP_HOST_NOTHING, type->kind, err);
 }
 
 /* The values of a string or a list of strings. Returns their number. */
@@ -61,16 +104,16 @@ enum kap_status kap_host_check_paths(enum kap_host_right has, const struct kap_p
     return KAP_OK;
 }
 
-static enum kap_status check_node(enum kap_host_right has, const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_node(struct kap_host_access has, const struct kap_graph_node *node, struct kap_error *err)
 {
     if (node->type->uses_host)
-        KAP_TRY(kap_host_check(has, KAP_HOST_EXEC, "it", err));
+        KAP_TRY(kap_host_check(has.right, KAP_HOST_EXEC, "it", err));
     for (size_t i = 0; i < node->nhandlers; i++)
-        KAP_TRY(kap_host_check_handler(has, node->handlers[i].type, err));
-    return kap_host_check_paths(has, node->type->props, node->config, NULL, 0, err);
+        KAP_TRY(kap_host_check_handler(has, node->handlers[i].type, node->handlers[i].options, err));
+    return kap_host_check_paths(has.right, node->type->props, node->config, NULL, 0, err);
 }
 
-enum kap_status kap_host_check_graph(enum kap_host_right has, const struct kap_graph *g, struct kap_error *err)
+enum kap_status kap_host_check_graph(struct kap_host_access has, const struct kap_graph *g, struct kap_error *err)
 {
     for (size_t i = 0; i < g->n; i++)
         if (check_node(has, g->nodes[i], err) != KAP_OK)

@@ -31,7 +31,8 @@ struct kap_audit {
     _Atomic(struct kap_records *) records;
 };
 
-static _Thread_local bool has_recorded; /* during the request that this thread runs */
+static _Thread_local bool has_recorded;       /* during the request that this thread runs */
+static _Thread_local struct kap_buf subjects; /* of that request */
 
 static const char *const kind_names[KAP_DEFINITION_KINDS] = {
     [KAP_DEFINITION_TASK] = "task",         [KAP_DEFINITION_TEMPLATE] = "template",
@@ -160,13 +161,14 @@ static void note_call(struct kap_audit *a, const struct kap_request *rq)
     if (body)
         write_values(rq, rq->route->audit, body, &values);
     json_decref(body);
+    kap_buf_add(&values, kap_buf_str(&subjects));
     record(a, kind, kap_str(slash ? slash + 1 : ""), rq->method, kap_buf_str(&values));
 }
 
 static void before_call(void *ctx, const struct kap_request *rq)
 {
     has_recorded = false;
-    kap_caller_set(&((const struct kap_audit *)ctx)->caller, rq);
+    kap_caller_set(&((const struct kap_audit *)ctx)->caller, rq, &subjects);
 }
 
 /* A request with `audit` in its route is recorded also if it has changed definitions on its way. */
@@ -175,6 +177,7 @@ static void after_call(void *ctx, const struct kap_request *rq)
     if (rq && is_recorded(rq) && (!has_recorded || rq->route->audit))
         note_call(ctx, rq);
     kap_actor_set(NULL);
+    kap_buf_done(&subjects);
 }
 
 /* --- life --- */

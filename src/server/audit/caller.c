@@ -31,8 +31,9 @@ static struct kap_str name_of(const struct kap_caller_options *o, const struct k
     return kap_str(caller.name);
 }
 
-void kap_caller_set(const struct kap_caller_options *o, const struct kap_request *rq)
+void kap_caller_set(const struct kap_caller_options *o, const struct kap_request *rq, struct kap_buf *subjects)
 {
-    caller.actor = (struct kap_actor){ name_of(o, rq), kap_str(kap_request_peer(rq, caller.address)) };
+    caller.actor = (struct kap_actor){ name_of(o, rq), kap_str(kap_request_peer(rq, caller.address)),
+                                       .subjects = subjects };
     kap_actor_set(&caller.actor);
 }

@@ -6,12 +6,14 @@
 #include "base/cidr.h"
 #include "api/http/httpd.h"
 
+struct kap_buf;
+
 struct kap_caller_options {
     const char *header;       /* "": none */
     struct kap_cidrs proxies; /* owned */
 };
 
 /* Sets the thread's actor (base/actor.h). */
-void kap_caller_set(const struct kap_caller_options *o, const struct kap_request *rq);
+void kap_caller_set(const struct kap_caller_options *o, const struct kap_request *rq, struct kap_buf *subjects);
 
 #endif

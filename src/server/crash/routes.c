@@ -34,6 +34,6 @@ static void retry(void *ctx, struct kap_request *rq)
 /* Only admins may retry, because the work may end members again. */
 const struct kap_route kap_routes_crashes[] = {
     { "GET", "/crashes", list_crashes, KAP_FOR_API, 0 },
-    { "POST", "/crashes/retry", retry, 0, 4096, NULL, "work" },
+    { "POST", "/crashes/retry", retry, 0, 4096, NULL, "work", .audit = "work" },
     { 0 },
 };

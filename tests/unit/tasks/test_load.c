@@ -129,7 +129,7 @@ TEST_WITH(loads_changes_and_deletes, setup, teardown)
 {
     struct server *s = *cmocka_state;
     file(s, "tasks/cpu.tick", TASK);
-    file(s, "templates/tmpl.tick", "var m string\nstream|from().measurement(m)");
+    file(s, "templates/tmpl.tick", "var m string\nstream|from().measurement(m)|alert().exec('true')");
     file(s, "tasks/made.json",
          "{\"template-id\": \"tmpl\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}],"
          " \"vars\": {\"m\": {\"type\": \"string\", \"value\": \"n\"}}}");

@@ -306,7 +306,7 @@ TEST_WITH(templates_make_tasks_and_change_them, setup, teardown)
     struct kap_error err;
     OK(kap_template_create(
            s->tasks, KAP_STR("{\"id\": \"t\", \"script\": \"var m string\\nstream|from().measurement(m)|log()\"}"),
-           KAP_HOST_EXEC, &out, &err),
+           KAP_HOST_FULL_ACCESS, &out, &err),
        &err);
     check_member(&out, "vars", "{\"m\":{\"type\":\"string\",\"value\":null,\"description\":\"\"}}");
     create(s, "{\"id\": \"a\", \"template-id\": \"t\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}], "
@@ -341,7 +341,7 @@ TEST_WITH(a_template_keeps_its_databases_while_tasks_use_it, setup, teardown)
     struct kap_error err;
     static const char with[] = "{\"id\": \"t\", \"script\": \"dbrp \\\"d\\\".\\\"r\\\"\\nstream|from()|log()\"}";
     static const char without[] = "{\"script\": \"stream|from()|sample(2)\"}";
-    OK(kap_template_create(s->tasks, kap_str(with), KAP_HOST_EXEC, &out, &err), &err);
+    OK(kap_template_create(s->tasks, kap_str(with), KAP_HOST_FULL_ACCESS, &out, &err), &err);
     create(s, "{\"id\": \"a\", \"template-id\": \"t\", \"status\": \"enabled\"}");
     FAILS(kap_template_update(s->tasks, KAP_STR("t"), kap_str(without), true, &out, &err), &err,
           "error reloading associated task a: task does contain any dbrps");

@@ -49,7 +49,7 @@ static int teardown(void **state)
 static enum kap_status change(struct server *s, const char *user, json_t *body, struct kap_buf *out,
                               struct kap_error *err)
 {
-    const struct kap_task_author author = { .host_right = KAP_HOST_EXEC,
+    const struct kap_task_author author = { .access.right = KAP_HOST_EXEC,
                                             .user = kap_str(user),
                                             .program = KAP_STR("test") };
     KAP_AUTO_FREE char *text = json_dumps(body, 0);
@@ -132,7 +132,7 @@ TEST_WITH(a_template_makes_versions_of_its_tasks, setup, teardown)
     json_t *body = json_pack("{s:s, s:s, s:s}", "id", "t", "type", "stream", "script", SCRIPT("80.0"));
     KAP_AUTO_FREE char *template = json_dumps(body, 0);
     json_decref(body);
-    OK(kap_template_create(s->tasks, kap_str(template), KAP_HOST_EXEC, &out, &err), &err);
+    OK(kap_template_create(s->tasks, kap_str(template), KAP_HOST_FULL_ACCESS, &out, &err), &err);
     changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "template-id", "t"));
     body = json_pack("{s:s, s:s}", "script", SCRIPT("60.0"), "note", "for all");
     KAP_AUTO_FREE char *changed = json_dumps(body, 0);
