@@ -495,7 +495,7 @@ class Console(unittest.TestCase):
         b.eval('window.fetch = ((ask) => (to, how) => /replay$/.test(to) ? ask(to, how).then(() => ask(to, how)) : ask(to, how))(window.fetch)')
         b.press('r')
         wait_for('it arrives', self.refuses.all)
-        b.until('!document.body.innerText.includes("Did not arrive")', 10)
+        b.until('![...document.querySelectorAll("h2")].some((h) => h.innerText === "Dead letters")', 10)
         self.assertNotIn('Not sent', b.text())
         self.assertEqual([d.event['id'] for d in self.refuses.all()].count('db-03'), 1, 'only the latest state of the alert')
 
@@ -521,7 +521,7 @@ class Console(unittest.TestCase):
         wait_for('it is given up', lambda: self.a.get('/alerts/deliveries?result=given-up&handler=tickets&event=db-07')['deliveries'])
         b = self.open('/alerts/settings/db-07', 'Send it again, or change the settings of')
         b.eval('[...document.querySelectorAll("a.go")].find((a) => a.innerText.startsWith("Send it again")).click()')
-        b.sees('Did not arrive', 'tickets')
+        b.sees('Dead letters', 'Forget…', 'tickets')
         b.eval('[...document.querySelectorAll(".dels tr")].find((r) => r.innerText.includes("tickets")).querySelector("button").click()')
         b.sees('to tickets (slack)')
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText == "Change its settings").click()')
@@ -785,7 +785,7 @@ class Login(unittest.TestCase):
             b.open(member.url + path)
             b.sees('read only', text)
             names = b.eval('[...document.querySelectorAll("main button")].map((b) => b.innerText)')
-            self.assertEqual([n for n in names if re.search('silence|Add|Remove|Stop|Send|cknowledge|New', n)], [], path)
+            self.assertEqual([n for n in names if re.search('silence|Add|Remove|Disable|Send|cknowledge|New', n)], [], path)
         # What was sent is for those who see the options of handlers.
         root, eve = ({'Authorization': 'Basic ' + base64.b64encode(who).decode()} for who in (b'root:secret', b'eve:eve'))
         path = '/kapacitor/v1/'

@@ -161,7 +161,7 @@ export function Cluster() {
     say(`${address} is a member.`)
   }
   const remove = async (m: Member) => {
-    if (await ask(`Remove ${nameOf(m)}`, `It becomes a cluster of its own, its tasks stopped. Type its name.`, nameOf(m)))
+    if (await ask(`Remove ${nameOf(m)}`, `It becomes a cluster of its own, its tasks disabled. Type its name.`, nameOf(m)))
       await drop(`/cluster/members/${m.id}`)
   }
   const many = members.length > MANY

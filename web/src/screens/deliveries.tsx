@@ -184,7 +184,7 @@ function One({ d }: { d: Delivery }) {
                   </>
                 )}
                 <code>{d.answer || (!d.status && d.error)}</code>
-                {d.state === 'given-up' ? ' Given up.' : ` after ${took(d.duration)}`}
+                {d.state === 'given-up' ? ' Dead letter.' : ` after ${took(d.duration)}`}
               </span>
             </div>
           )}
@@ -317,7 +317,7 @@ export function Deliveries() {
                 <th class="desk">Waiting</th>
                 <th class="desk">Last 24 h</th>
                 <th class="r desk">Arrived</th>
-                <th class="r desk">Given up</th>
+                <th class="r desk">Dead letters</th>
               </tr>
             </thead>
             <tbody>
@@ -362,7 +362,7 @@ export function Deliveries() {
           {letters.length > 0 && (
             <>
               <div class="verdict">
-                <h2>Did not arrive</h2>
+                <h2>Dead letters</h2>
                 {mayChange() && (
                   <>
                     <Button main hint="r" label={`Send ${marked.size} again`} disabled={!marked.size} act={() => act(again)} />

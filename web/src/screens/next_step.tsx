@@ -20,7 +20,7 @@ export function NoData() {
   return (
     <>
       No data have arrived. Add this output to Telegraf:
-      <pre>{`[[outputs.influxdb]]\n  urls = ["${location.origin}${ROOT}"]\n  database = "telegraf"\n  skip_database_creation = true`}</pre>
+      <pre>{`[[outputs.influxdb_v2]]\n  urls = ["${location.origin}${ROOT}"]\n  organization = "any"\n  bucket = "telegraf/autogen"`}</pre>
     </>
   )
 }

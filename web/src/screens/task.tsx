@@ -52,17 +52,17 @@ export function OneTask({ id }: { id: string }) {
   useTitle(id)
   useKeys({ Escape: () => go('/tasks') })
   const toggle = async () => {
-    if (on && !(await ask(`Stop ${id}`, `No member runs it then, and it does not alert. Type its name.`, id))) return
+    if (on && !(await ask(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.`, id))) return
     await call('PATCH', path('tasks', id), { status: on ? 'disabled' : 'enabled' })
   }
   return (
     <main class="task">
       <div class="verdict">
         {why || isUnknown ? <h2 class="big">{id}</h2> : <h1>{id}</h1>}
-        <span class="muted grow">{t && (t.error ? <b class="bad">{t.error}</b> : on ? summary : 'is stopped')}</span>
+        <span class="muted grow">{t && (t.error ? <b class="bad">{t.error}</b> : on ? summary : 'is disabled')}</span>
         <Button hint="v" label="Versions" act={() => go(`${path('tasks', id)}/versions`)} />
         {t && mayChange() && <Button hint="e" label="Edit" act={() => go(`${path('tasks', id)}/edit`)} />}
-        {t && mayChange() && <Button label={on ? 'Stop…' : 'Start'} act={() => act(toggle)} />}
+        {t && mayChange() && <Button label={on ? 'Disable…' : 'Enable'} act={() => act(toggle)} />}
         <Button hint="y" label="Copy link" act={copyLink} />
       </div>
       <Refusal error={error ?? task.error} />

@@ -69,7 +69,7 @@ function Row({ t, uptime }: { t: TaskRow; uptime: number }) {
         </>
       ) : (
         <td class={t.error ? 'desk bad r' : 'desk muted r'} colSpan={3}>
-          {t.error ? 'does not run' : t.status === 'enabled' ? 'is about to start' : 'is stopped'}
+          {t.error ? 'does not run' : t.status === 'enabled' ? 'is about to start' : 'is disabled'}
         </td>
       )}
       <td class="r desk muted">{clock(t.modified)}</td>
