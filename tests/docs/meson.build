@@ -7,7 +7,7 @@ docs_handlers = executable('docs_handlers', 'docs_handlers.c', dependencies: kap
 test('docs/handlers', docs_handlers, args: [meson.project_source_root() / 'docs', '--check'], suite: 'unit')
 docs_tested = executable('docs_tested', 'docs_tested.c', dependencies: kap)
 test('docs/tested', docs_tested, args: [meson.project_source_root() / 'docs/reference/tested.md'], suite: 'unit')
-# The examples of docs/guides/testing.md are tests themselves.
+# The examples of docs/guides/testing.md and rules.md are tests themselves.
 test('docs/testing', kapacitor_client, args: ['test', meson.project_source_root() / 'docs/examples'], suite: 'unit')
 docs_config = executable('docs_config', 'docs_config.c', dependencies: kap)
 test('docs/config', docs_config, args: [meson.project_source_root() / 'docs/reference/configuration.md', meson.project_source_root() / 'etc/kapacitor.conf', '--check'], suite: 'unit')

@@ -1,25 +1,31 @@
 #!/usr/bin/env python3
 """Follows the tutorials of docs/start as a reader does: saves each file, types each command into one shell, and compares the output with
 the page. Only the folder is another one. The shell has a network of its own, so the default ports are free.
+The guides to production and routing are followed with docs/examples/site, and a mock in place of its services.
 
 usage: test_tutorials.py DEBUG_BUILD     (in scripts/isolate)
 """
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Failed, requires, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Failed, requires, wait_for  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
+from telegraf import Host  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 # A reader is slower than the server, so the test repeats commands that only read until they show the result.
 READS = re.compile(r'grep |kapacitor.* (list|why|status)\b')
 VARIES = re.compile(r'\d{4}-\d\d-\d\dT[\d:.]+Z|([0-9a-f]{4}-){7}[0-9a-f]{4}')  # times and fingerprints
+SITE = ROOT / 'docs/examples/site'
 END = 'the exit code was '
 
 
@@ -89,6 +95,67 @@ class Tutorials(unittest.TestCase):
 
     def test_cluster_of_three(self):
         self.follow('cluster.md')
+
+
+class ExampleSite(unittest.TestCase):
+    def test_the_guides_quote_its_files(self):
+        pages = ''.join(page.read_text() for page in (ROOT / 'docs/guides').glob('*.md'))
+        quotes = re.findall(r'\(\.\./examples/site/(\S+\.(?:tick|yaml))\)(?:.+\n)+\n```\w+\n([^`]*)```', pages)
+        for name, text in quotes:
+            self.assertIn(' '.join(text.split()), ' '.join((SITE / name).read_text().split()), name)
+        for script in SITE.glob('tasks/*.tick'):
+            self.assertIn(f'tasks/{script.name}', dict(quotes))
+            self.assertTrue(script.with_suffix('.test.yaml').exists(), script)
+
+    def start_members(self, cluster, services):
+        (cluster.folder / 'root-password').write_text('PASSWORD\n')
+        (cluster.folder / 'cluster-secret').write_text(os.urandom(32).hex() + '\n')
+        shared = re.sub(r'https://(\w+)\.example\.org', rf'{services.url}\1', (SITE / 'kapacitor.conf').read_text())
+        self.assertNotIn('https://', shared)
+        shared = shared.replace('[pagerduty2]\n', f'[pagerduty2]\nurl = "{services.url}pagerduty"\n').replace('/etc/kapacitor', str(cluster.folder))
+        for member in cluster.members:
+            shared = shared.replace(f'{member.hostname}:9091', member.rpc_address)
+        for member in cluster.members:
+            text = shared.replace('/var/lib/kapacitor', f'{member.folder}/data') + '[rpc]\n'
+            for section, port in ('http', member.http), ('cluster', member.gossip), ('rpc', member.rpc):
+                text = text.replace(f'[{section}]\n', f'[{section}]\nbind-address = "127.0.0.1:{port}"\n')
+            member.config.write_text(text)
+        cluster.start()
+
+    def test_a_dead_host_pages_its_team(self):
+        received = []
+        services = Endpoint(lambda request: received.append(request) or 200)
+        self.addCleanup(services.close)
+        cluster = self.enterContext(Cluster(BUILD))
+        cluster.ends_by_kill = True
+        self.start_members(cluster, services)
+        member = cluster.members[0]
+        repository = shutil.copytree(SITE, cluster.folder / 'site')
+        pages = ''.join((ROOT / f'docs/guides/{name}.md').read_text() for name in ('production', 'routing'))
+        login, status, *commands = re.findall(r'(?m)^\$ (.*)', pages.replace('serverA:9092', f'127.0.0.1:{member.http}'))
+
+        def run_command(command):
+            return subprocess.run(['bash', '-c', f'PATH={BUILD}/cmd; {login}; {command}'], cwd=repository, input='PASSWORD\n', text=True,
+                                  capture_output=True, timeout=60)
+
+        wait_for('the cluster has formed', lambda: (done := run_command(status)).returncode == 0 and done.stdout.count(' alive ') == 3, 60, 0.5)
+        quick = cluster.folder / 'quick.tick'
+        quick.write_text((SITE / 'tasks/host_silent.tick').read_text().replace('2m)', '1s, lambda: isPresent("host"))'))
+        for command in *commands, f'kapacitor define host_silent -tick {quick}':
+            done = run_command(command)
+            self.assertEqual((done.returncode, done.stderr), (0, ''), f'{command}\n{done.stdout}')
+
+        expected = {'db1': {'hooks/db', 'ntfy'}, 'web1': {'hooks/web', 'pagerduty'}, 'stray1': {'pagerduty'}}
+        lines = ''.join(host.collect(time.time()) for host in (Host('db1', team='db'), Host('web1', team='web'), Host('stray1')))
+        token = {'Authorization': 'Token telegraf:PASSWORD'}
+        wait_for('the write is accepted', lambda: member.request('POST', '/api/v2/write?bucket=telegraf/autogen', lines, token)[0] == 204)
+
+        def list_receivers(host):
+            """The mock's paths name the services, except that ntfy posts to the root."""
+            return {request.path.strip('/') or 'ntfy' for request in received if f'{host}: sends no data'.encode() in request.body}
+
+        wait_for('the teams are notified', lambda: all(list_receivers(host) >= expected[host] for host in expected), 30)
+        self.assertEqual({host: list_receivers(host) for host in expected}, expected)
 
 
 if __name__ == '__main__':

@@ -1,0 +1,13 @@
+topic: ops
+id: db-chat
+kind: slack
+match: >-
+  "team" == 'db'
+options: {workspace: db}
+---
+topic: ops
+id: db-page
+kind: oncall
+match: >-
+  "team" == 'db' AND level() == CRITICAL
+options: {schedule: db}

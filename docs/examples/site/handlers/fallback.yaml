@@ -1,0 +1,4 @@
+topic: ops
+id: fallback
+kind: pagerduty2
+fallback: true

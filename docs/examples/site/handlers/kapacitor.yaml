@@ -1,0 +1,5 @@
+# Problems of the servers themselves.
+topic: kapacitor
+id: admins
+kind: ntfy
+options: {topic: admins}

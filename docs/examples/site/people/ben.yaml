@@ -1,0 +1,2 @@
+contacts:
+  - {kind: ntfy, options: {topic: ben}}
