@@ -1,4 +1,5 @@
 #include "base/sym.h"
+#include "base/arena.h"
 #include "base/mem.h"
 #include "base/lock.h"
 #include <stdatomic.h>
@@ -13,7 +14,8 @@ struct table {
 static _Atomic(struct table *) current;
 static kap_mutex adding = KAP_MUTEX("base/sym:adding");
 static uint32_t count;
-static struct table **retired; /* kept reachable on purpose */
+static struct kap_arena *symbols; /* A write has hundreds of names, which should lie in few pages. */
+static struct table **retired;    /* kept reachable on purpose */
 static size_t nretired, retired_cap;
 
 /* By id: each piece is as large as all before it together, so that none ever moves. */
@@ -102,7 +104,9 @@ const struct kap_sym *kap_sym(struct kap_str s)
     if (!y) {
         if (!t || (count + 1) * 2 > t->nslots)
             t = grow(t);
-        y = kap_calloc(1, KAP_MAX(sizeof *y, offsetof(struct kap_sym, s) + s.n + 1));
+        if (!symbols)
+            symbols = kap_arena_new_for(32 << 10);
+        y = kap_arena_alloc(symbols, KAP_MAX(sizeof *y, offsetof(struct kap_sym, s) + s.n + 1));
         y->id = ++count;
         y->n = (uint32_t)s.n;
         y->hash = hash;

@@ -20,12 +20,13 @@ struct entry {
     int64_t newest_ns;
 };
 
-/* Hosts write in turn, so the entries are in the order of arrival, and most look-ups need no slot. */
+/* Entries and groups are numbered in the order of arrival, and hosts write in about that order. So a look-up by the group reads
+ * neighbouring memory, where one by the hash would miss the caches. */
 struct table {
     struct entry *v; /* with room for half as many as there are slots */
     uint32_t *index; /* the slots: 1 + the number of an entry; 0: free */
     uint32_t slots, n;
-    uint32_t next; /* after the entry that was found last */
+    uint32_t *guesses; /* as many as slots: by the index of a group, the number of its latest entry */
     int64_t swept_ns;
 };
 
@@ -53,17 +54,22 @@ static inline struct entry *find(const struct table *t, uint64_t key)
     return found ? &t->v[found - 1] : NULL;
 }
 
-static inline struct entry *find_next(struct table *t, uint64_t key)
+static inline struct entry *find_in_group(const struct table *t, const struct kap_group *g, uint64_t key)
 {
-    struct entry *e = t->next < t->n && t->v[t->next].key == key ? &t->v[t->next] : find(t, key);
+    if (!g || t->n == 0)
+        return find(t, key);
+    uint32_t *guess = &t->guesses[g->index & (t->slots - 1)];
+    if (t->v[*guess].key == key)
+        return &t->v[*guess];
+    struct entry *e = find(t, key);
     if (e)
-        t->next = (uint32_t)(e - t->v) + 1;
+        *guess = (uint32_t)(e - t->v);
     return e;
 }
 
 static size_t count_bytes(uint32_t slots)
 {
-    return slots / 2 * sizeof(struct entry) + slots * sizeof(uint32_t);
+    return slots / 2 * sizeof(struct entry) + (size_t)2 * slots * sizeof(uint32_t);
 }
 
 static void clear(struct kap_node *n, struct table *t)
@@ -85,6 +91,7 @@ static void rebuild(struct kap_node *n, struct table *t, uint32_t slots, int64_t
 {
     struct table next = { .v = kap_calloc(1, count_bytes(slots)), .slots = slots, .swept_ns = t->swept_ns };
     next.index = (uint32_t *)(void *)(next.v + slots / 2);
+    next.guesses = next.index + slots;
     for (uint32_t i = 0; i < t->n; i++)
         if (t->v[i].newest_ns >= from_ns)
             (void)append_entry(&next, t->v[i]);
@@ -147,7 +154,7 @@ bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, con
 {
     struct table *own = &t->lanes[kap_lane_number(n->shard->first, p->group)];
     const uint64_t key = key_of(family_of(p->db, p->rp, p->name), p->tags);
-    struct entry *e = find_next(own, key);
+    struct entry *e = find_in_group(own, p->group, key);
     if (!e) {
         const struct entry *restored = find(&t->restored, key);
         if (!has_room(n, own))
@@ -171,7 +178,8 @@ uint32_t kap_series_times_note_rows(struct kap_series_times *t, struct kap_node 
     const uint64_t family = family_of(p->db, p->rp, p->name);
     for (uint32_t k = 0; k < r->n; k++) {
         const uint8_t at = r->at[k];
-        struct entry *e = find_next(&t->lanes[kap_lane_number(first, p->groups[at])], key_of(family, p->tags[at]));
+        struct entry *e = find_in_group(&t->lanes[kap_lane_number(first, p->groups[at])], p->groups[at],
+                                        key_of(family, p->tags[at]));
         if (!e || is_far_behind(t, e, p->time_ns[at]))
             return k;
         e->newest_ns = KAP_MAX(e->newest_ns, p->time_ns[at]);
