@@ -37,8 +37,9 @@ struct state {
     uint64_t back_ns;               /* up to this far before the end, a point is neither late nor far back */
     uint64_t jump_ns;               /* a point that is this far past the end may be of a clock that is ahead */
     const struct kap_sym *host;
-    bool has_gaps;   /* every is longer than period */
-    bool is_shifted; /* the task moves times, so a time ahead of the clock may be right */
+    _Atomic bool lacks_fields; /* of the first lane: a window has left out some */
+    bool has_gaps;             /* every is longer than period */
+    bool is_shifted;           /* the task moves times, so a time ahead of the clock may be right */
 };
 
 struct group {
@@ -111,6 +112,9 @@ static void charge(struct kap_node *n, struct group *g)
         return;
     kap_node_charge(n, (int64_t)g->ring.bytes - (int64_t)g->charged);
     g->charged = g->ring.bytes;
+    struct state *first = kap_node_first_state(n);
+    if (!first->lacks_fields && (!first->keep.all || (g->ring.others && first->keep.rank != KAP_RANK_NONE)))
+        first->lacks_fields = true;
 }
 
 static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
@@ -569,7 +573,10 @@ static void needs(const struct kap_graph_node *node, struct kap_columns *c)
 
 static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
+    const struct state *s = state;
     const struct group *g = gs;
+    if (!kg && s->lacks_fields)
+        kap_columns_save(&s->keep, out);
     if (!kg || !g->started)
         return;
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
@@ -581,6 +588,16 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
     kap_snap_byte(&w, g->late_stay);
     kap_snap_u64(&w, g->old_n);
     kap_ring_save(&g->ring, &w);
+}
+
+static bool accepts_state(const struct kap_graph_node *node, struct kap_str data)
+{
+    struct kap_columns needed = { 0 };
+    kap_columns_below(node, &needed);
+    kap_reduce_note_selector(node, &needed);
+    const bool accepts = kap_columns_were_kept(&needed, data);
+    kap_columns_done(&needed);
+    return accepts;
 }
 
 static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
@@ -668,6 +685,7 @@ static const struct kap_node_run run = {
     .needs = needs,
     .save = save,
     .load = load,
+    .accepts_state = accepts_state,
     .per_group = kap_node_is_per_group,
 };
 

@@ -3,6 +3,9 @@
 #include "base/sym.h"
 #include "stream/runtime/node.h"
 #include "stream/runtime/plan.h"
+#include "stream/runtime/snapshot.h"
+
+enum { SNAPSHOT_VERSION = 1 };
 
 void kap_columns_done(struct kap_columns *c)
 {
@@ -75,4 +78,34 @@ void kap_columns_pass(const struct kap_graph_node *node, struct kap_columns *c, 
         if (below.names[i] != made)
             kap_columns_add(c, below.names[i]);
     kap_columns_done(&below);
+}
+
+void kap_columns_save(const struct kap_columns *kept, struct kap_buf *out)
+{
+    struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
+    kap_snap_byte(&w, (uint8_t)kept->rank);
+    kap_snap_sym(&w, kept->selected);
+    kap_snap_u64(&w, kept->n);
+    for (size_t i = 0; i < kept->n; i++)
+        kap_snap_sym(&w, kept->names[i]);
+}
+
+/* One name in common suffices, as the others may be tags, or belong to a new branch. */
+bool kap_columns_were_kept(const struct kap_columns *needed, struct kap_str saved)
+{
+    struct kap_snap r;
+    if (saved.n == 0 || kap_snap_reader(&r, saved, SNAPSHOT_VERSION, NULL) != KAP_OK)
+        return true;
+    const enum kap_rank rank = (enum kap_rank)kap_snap_get_byte(&r);
+    const struct kap_sym *selected = kap_snap_get_sym(&r);
+    if (selected && needed->all)
+        return needed->selected == selected && needed->rank == rank;
+    if (selected)
+        return needed->n == 1 && needed->names[0] == selected;
+    for (size_t left = kap_snap_get_count(&r); left > 0; left--) {
+        const struct kap_sym *name = kap_snap_get_sym(&r);
+        if (needed->selected ? name == needed->selected : kap_columns_has(needed, name))
+            return true;
+    }
+    return !needed->all && needed->n == 0;
 }

@@ -3,6 +3,7 @@
 #ifndef KAP_STREAM_RUNTIME_COLUMNS_H
 #define KAP_STREAM_RUNTIME_COLUMNS_H
 
+#include "base/buf.h"
 #include "lang/lambda/expr.h"
 #include "lang/pipeline/graph.h"
 
@@ -26,5 +27,9 @@ void kap_columns_expr(struct kap_columns *c, const struct kap_expr *e);
 void kap_columns_below(const struct kap_graph_node *node, struct kap_columns *c);
 /* What is read below, of a node that passes points on as they are, or with a field named `made` set anew. */
 void kap_columns_pass(const struct kap_graph_node *node, struct kap_columns *c, const struct kap_sym *made);
+
+/* The node-wide state of a window that has left out fields: which ones it has kept. */
+void kap_columns_save(const struct kap_columns *kept, struct kap_buf *out);
+bool kap_columns_were_kept(const struct kap_columns *needed, struct kap_str saved); /* empty: all were */
 
 #endif

@@ -177,6 +177,8 @@ struct kap_node_run {
     bool (*prepare)(struct kap_node *n, void *state);
     enum kap_status (*load)(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                             struct kap_error *err);
+    /* After a change below the node: whether a snapshot with this node-wide state has what is read now. NULL: always. */
+    bool (*accepts_state)(const struct kap_graph_node *node, struct kap_str data);
     /* Sources below the stream root (from). The engine has an index of what each of them reads, determined once per
      * series. It saves calls and group look-ups; `point` must check again what the index did not decide.
      *

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/data/binary.h"
 #include "stream/runtime/kept_nodes.h"
+#include "stream/runtime/plan.h"
 
 #include <time.h>
 
@@ -300,14 +301,21 @@ struct loading {
     size_t n, cap;
 };
 
+static bool keeps_state(const struct kap_graph_node *node, uint64_t lineage, struct kap_str blob)
+{
+    const struct kap_node_run *run = node->type->run;
+    return node->lineage == lineage && (!run || !run->accepts_state || run->accepts_state(node, blob));
+}
+
 /* The node that a state belongs to. NULL: none. */
-static struct kap_node *node_of(struct kap_shard *s, const struct loading *l, struct kap_str name, uint64_t lineage)
+static struct kap_node *node_of(struct kap_shard *s, const struct loading *l, struct kap_str name, uint64_t lineage,
+                                struct kap_str blob)
 {
     struct kap_node *found = NULL;
     for (size_t i = 0; i < s->n; i++) {
         struct kap_node *n = &s->nodes[i];
         const bool same_name = kap_str_is(name, n->gn->name);
-        if (l->taken[i] || !n->run->load || !(l->changed ? lineage == n->gn->lineage : same_name))
+        if (l->taken[i] || !n->run->load || !(l->changed ? keeps_state(n->gn, lineage, blob) : same_name))
             continue;
         if (same_name) /* of nodes that are the same in everything the one that is still called so */
             return n;
@@ -331,7 +339,7 @@ static enum kap_status read_node(struct kap_shard *s, struct loading *l, struct 
         KAP_GROW(l->by_number, l->numbers_cap, l->numbers + 1);
         l->by_number[l->numbers] = NULL;
     }
-    struct kap_node *n = node_of(s, l, name, lineage);
+    struct kap_node *n = node_of(s, l, name, lineage, blob);
     if (!n)
         return l->changed ? KAP_OK : kap_fail(err, KAP_EINVAL, "the snapshot is of another graph");
     l->by_number[number] = n;
@@ -419,7 +427,7 @@ enum kap_status kap_shard_load(struct kap_shard *s, struct kap_str data, bool ch
 /* ---- nodes that keep their state ---- */
 
 struct record {
-    struct kap_str bytes;
+    struct kap_str bytes, blob;
     uint32_t number;
     struct kap_str name; /* this and the lineage are those of a RECORD_NODE */
     uint64_t lineage;
@@ -439,7 +447,7 @@ static bool next_record(struct kap_reader *d, struct record *ret)
     if (is_node) {
         ret->name = get_str(d);
         ret->lineage = kap_get_le64(d, "lineage");
-        (void)get_str(d);
+        ret->blob = get_str(d);
     } else {
         (void)kap_get_le32(d, "order");
         skip_group(d);
@@ -453,7 +461,8 @@ static void mark_kept(const struct kap_graph *g, const struct record *r, bool *k
 {
     const struct kap_graph_node *found = NULL;
     for (size_t i = 0; i < g->n; i++)
-        if (!kept[i] && g->nodes[i]->lineage == r->lineage && (!found || kap_str_is(r->name, g->nodes[i]->name)))
+        if (!kept[i] && keeps_state(g->nodes[i], r->lineage, r->blob) &&
+            (!found || kap_str_is(r->name, g->nodes[i]->name)))
             found = g->nodes[i];
     if (found)
         kept[found->index] = true;
@@ -464,6 +473,7 @@ bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
     bool *kept = KAP_ARRAY(bool, g->n + 1);
     struct record r = { 0 };
     kap_graph_settle(g);
+    kap_plan_make(g);
     for (struct kap_reader d = { .in = records_of(snapshot) }; next_record(&d, &r);)
         if (r.bytes.p[0] == RECORD_NODE)
             mark_kept(g, &r, kept);

@@ -2,6 +2,7 @@
  * points on one by one. Both must say the same, to the last bit: values, times, fields and tags. */
 #include "soak.h"
 #include "stream/nodes/script.h"
+#include "stream/runtime/run.h"
 
 static const char *const functions[] = {
     "count('v')",
@@ -174,6 +175,37 @@ TEST(a_window_saves_other_fields_only_of_points_that_can_be_selected)
     kap_rig_save(rig, &b);
     assert_in_range(b.n, 8 * POINTS, 16 * POINTS);
     kap_rig_free(rig);
+}
+
+static struct kap_rig *open_function(const char *function)
+{
+    KAP_AUTO_BUF struct kap_buf script = { 0 };
+    kap_buf_addf(&script, "stream|from()|window().period(1h).every(1m)|%s|log()", function);
+    return script_rig(script.p);
+}
+
+TEST(an_edit_keeps_a_window_only_if_it_has_the_fields)
+{
+    static const struct {
+        const char *before, *after;
+        bool is_kept;
+    } edits[] = {
+        { "max('a')", "max('a').as('x')", true }, { "max('a')", "mean('a')", true },
+        { "mean('a')", "max('a')", true },        { "first('a')", "max('b')", true },
+        { "max('a')", "max('b')", false },        { "max('a')", "min('a')", false },
+        { "max('a')", "mean('b')", false },       { "mean('a')", "mean('b')", false },
+        { "mean('a')", "max('b')", false },
+    };
+    for (size_t i = 0; i < KAP_COUNT(edits); i++) {
+        KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
+        struct kap_rig *before = open_function(edits[i].before), *after = open_function(edits[i].after);
+        script_write(before, "m a=1,b=2,c=3,d=4 1\nm a=2,b=1,c=3,d=4 2\n");
+        kap_rig_save(before, &snapshot);
+        assert_int_equal(kap_shard_load(kap_rig_shard(after), kap_buf_str(&snapshot), true, NULL), KAP_OK);
+        assert_int_equal(kap_shard_node(kap_rig_shard(after), "window2")->norder, edits[i].is_kept);
+        kap_rig_free(before);
+        kap_rig_free(after);
+    }
 }
 
 int main(void)
