@@ -119,9 +119,10 @@ static void room_at_influxdb(void *ctx)
     kap_engine_room(ctx);
 }
 
-static enum kap_once_end run_once(void *once, const struct kap_once_work *work, struct kap_once_result *ret)
+static struct kap_once_call *begin_once(void *once, const struct kap_once_work *work, void (*is_ready)(void *arg),
+                                        void *arg)
 {
-    return kap_once_run_work(once, work, ret);
+    return kap_once_begin_work(once, work, is_ready, arg);
 }
 
 static void store_events(void *daemon)
@@ -207,7 +208,8 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                            .influxdb = d->influxdb,
                                            .clock = kap_cluster_get_median_clock(d->cluster),
                                            .zone = &kap_tz_local,
-                                           .run_once = run_once,
+                                           .begin_once = begin_once,
+                                           .finish_once = kap_once_finish_work,
                                            .once_ctx = d->once,
                                            .store_events = store_events,
                                            .store_state = store_state,

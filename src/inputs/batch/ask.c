@@ -8,50 +8,25 @@
 #include "stream/engine/ordered.h"
 #include "stream/runtime/run.h"
 
-#define QUERY_NS KAP_MINUTE /* when an answer takes longer, another replica asks as well */
+#define QUERY_NS KAP_MINUTE                        /* when an answer takes longer, another replica asks as well */
+enum { BLOCKS_AT_ONCE = 64, ROWS_AT_ONCE = 1024 }; /* in one call of the worker */
 
 struct delivery {
     struct batch_query *query;
     struct asker *asker;
     int64_t tick_ns;
-    struct kap_block *block;
+    struct kap_block *blocks[BLOCKS_AT_ONCE]; /* that the task has not got yet */
+    size_t nblocks, rows;
     int64_t queried_ns; /* of the task, after this answer */
     bool has_begun;     /* the task has had a part of it */
+    bool is_whole;      /* The answer is in memory, so its blocks can wait for each other. */
+    bool is_complete;   /* No further block follows. */
+    bool has_due_timer;
 };
 
 static struct kap_node *find_node(struct kap_shard *s, const struct asker *a)
 {
     return kap_shard_node(s, kap_batch_source_node(a->source)->name);
-}
-
-static void deliver(struct kap_shard *s, void *ctx)
-{
-    struct delivery *d = ctx;
-    struct kap_node *node = find_node(s, d->asker);
-    s->answers += !d->has_begun;
-    d->has_begun = true;
-    kap_node_count(node, KAP_QUERY_BATCHES, 1);
-    kap_node_count(node, KAP_QUERY_POINTS, (int64_t)d->block->n);
-    s->tick_ns = d->tick_ns;
-    kap_shard_block(s, node, d->block);
-    s->tick_ns = 0;
-}
-
-static enum kap_status take_block(void *ctx, struct kap_block *block, struct kap_error *err)
-{
-    struct delivery *d = ctx;
-    const struct asker *a = d->asker;
-    enum kap_status st = KAP_OK;
-    kap_batch_source_stamp(a->source, d->tick_ns, block);
-    d->block = block;
-    if (!d->has_begun && !atomic_load(&a->stopped))
-        kap_engine_fire_before_rows(a->owner->opt.engine, kap_str(a->task), d->tick_ns);
-    if (atomic_load(&a->stopped))
-        st = kap_fail(err, KAP_ESTATE, "the task is being stopped");
-    else
-        st = kap_engine_with_task(a->owner->opt.engine, kap_str(a->task), deliver, d, err);
-    kap_block_free(block);
-    return st;
 }
 
 /* The task may have failed and started again since the first part. */
@@ -95,9 +70,8 @@ static void report_query(const struct asker *a, int64_t tick_ns)
 }
 
 /* Points that are not in this answer will not come later. */
-static void report_progress(struct kap_shard *s, void *ctx)
+static void report_progress(struct kap_shard *s, const struct delivery *d)
 {
-    const struct delivery *d = ctx;
     const struct asker *a = d->asker;
     const struct kap_progress p = { .time_ns = kap_batch_source_progress(a->source, a->anchor_ns, d->tick_ns) };
     struct kap_node *node = find_node(s, a);
@@ -107,6 +81,59 @@ static void report_progress(struct kap_shard *s, void *ctx)
     s->tick_ns = 0;
     s->queried_ns = KAP_MAX(s->queried_ns, d->queried_ns);
     end_answer(s, d);
+}
+
+static void deliver_blocks(struct kap_shard *s, void *ctx)
+{
+    struct delivery *d = ctx;
+    struct kap_node *node = find_node(s, d->asker);
+    for (size_t i = 0; i < d->nblocks && !atomic_load(&s->failed); i++) {
+        s->answers += !d->has_begun;
+        d->has_begun = true;
+        kap_node_count(node, KAP_QUERY_BATCHES, 1);
+        kap_node_count(node, KAP_QUERY_POINTS, (int64_t)d->blocks[i]->n);
+        s->tick_ns = d->tick_ns;
+        kap_shard_block(s, node, d->blocks[i]);
+        s->tick_ns = 0;
+    }
+    if (d->is_complete && !atomic_load(&s->failed))
+        report_progress(s, d);
+}
+
+/* The timers that were due at the tick fire before its first rows. */
+static void deliver_unless_timer_is_due(struct kap_shard *s, void *ctx)
+{
+    struct delivery *d = ctx;
+    const int64_t timer_ns = kap_shard_next_timer(s);
+    d->has_due_timer = d->nblocks && !d->has_begun && timer_ns && timer_ns <= d->tick_ns;
+    if (!d->has_due_timer)
+        deliver_blocks(s, d);
+}
+
+static enum kap_status flush_blocks(struct delivery *d, struct kap_error *err)
+{
+    struct kap_engine *engine = d->asker->owner->opt.engine;
+    const struct kap_str task = kap_str(d->asker->task);
+    enum kap_status st = d->nblocks && atomic_load(&d->asker->stopped)
+                             ? kap_fail(err, KAP_ESTATE, "the task is being stopped")
+                             : kap_engine_with_task(engine, task, deliver_unless_timer_is_due, d, err);
+    if (st == KAP_OK && d->has_due_timer) {
+        kap_engine_fire_before_rows(engine, task, d->tick_ns);
+        st = kap_engine_with_task(engine, task, deliver_blocks, d, err);
+    }
+    while (d->nblocks)
+        kap_block_free(d->blocks[--d->nblocks]);
+    d->rows = 0;
+    return st;
+}
+
+static enum kap_status take_block(void *ctx, struct kap_block *block, struct kap_error *err)
+{
+    struct delivery *d = ctx;
+    kap_batch_source_stamp(d->asker->source, d->tick_ns, block);
+    d->blocks[d->nblocks++] = block;
+    d->rows += block->n;
+    return d->is_whole && d->nblocks < BLOCKS_AT_ONCE && d->rows < ROWS_AT_ONCE ? KAP_OK : flush_blocks(d, err);
 }
 
 /* A query whose first rows are in the task cannot be repeated. */
@@ -122,28 +149,38 @@ static bool ask_store(void *ctx, struct kap_once_result *ret)
     return q->status == KAP_OK;
 }
 
+void batch_announce_query(struct batch_query *q, void (*is_ready)(void *query))
+{
+    const struct asker *a = q->asker;
+    const struct kap_batches_options *opt = &a->owner->opt;
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_buf_addf(&name, "%s %lld %lld", kap_batch_source_node(a->source)->name, (long long)a->run_ns,
+                 (long long)q->tick_ns);
+    if (q->tick_ns < a->repeats_until_ns) /* The members still have the answer from before the clock was set back. */
+        kap_buf_addf(&name, " %u", a->set_backs);
+    const struct kap_once_work work = {
+        .task = kap_str(a->task), .name = kap_buf_str(&name), .most_ns = QUERY_NS, .yields = a->store->gate.yields
+    };
+    if (opt->begin_once)
+        q->call = opt->begin_once(opt->once_ctx, &work, is_ready, q);
+    else
+        is_ready(q);
+}
+
 /* Asks, unless another replica of the task has done it: then its answer is read. */
 static void ask_once(struct delivery *d)
 {
     struct batch_query *q = d->query;
     struct asker *a = d->asker;
-    const struct kap_batches_options *opt = &a->owner->opt;
-    KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct kap_once_result result = { 0 };
-    kap_buf_addf(&name, "%s %lld %lld", kap_batch_source_node(a->source)->name, (long long)a->run_ns,
-                 (long long)q->tick_ns);
-    if (q->tick_ns < a->repeats_until_ns) /* The members still have the answer from before the clock was set back. */
-        kap_buf_addf(&name, " %u", a->set_backs);
-    const struct kap_once_work work = { .task = kap_str(a->task),
-                                        .name = kap_buf_str(&name),
-                                        .most_ns = QUERY_NS,
-                                        .cancel = &a->stopped,
-                                        .run = ask_store,
-                                        .ctx = d,
-                                        .yields = a->yields };
-    const enum kap_once_end end = opt->run_once ? opt->run_once(opt->once_ctx, &work, &result)
-                                                : (ask_store(d, NULL), KAP_ONCE_RAN);
+    const struct kap_once_work work = { .cancel = &a->stopped, .run = ask_store, .ctx = d };
+    kap_lock(&a->owner->lock); /* The query may have been ready before its announcement has returned. */
+    struct kap_once_call *call = KAP_STEAL(q->call);
+    kap_unlock(&a->owner->lock);
+    const enum kap_once_end end = call ? a->owner->opt.finish_once(call, &work, &result)
+                                       : (ask_store(d, NULL), KAP_ONCE_RAN);
     if (end == KAP_ONCE_KNOWN) {
+        d->is_whole = true;
         q->status = kap_batch_source_read(a->source, kap_buf_str(&result.data), take_block, d, &q->err);
         q->outcome = KAP_STORE_ANSWERED_ELSEWHERE;
     }
@@ -178,12 +215,15 @@ void batch_make_query(struct batch_query *q)
         (void)kap_engine_with_task(opt->engine, task, report_gap, q, NULL);
     ask_once(&d);
     if (q->status != KAP_OK) {
+        if (d.nblocks)
+            (void)flush_blocks(&d, NULL);
         if (!atomic_load(&a->stopped))
             (void)kap_engine_with_task(opt->engine, task, report_failure, &d, NULL);
         return;
     }
     d.queried_ns = queried_after(a, q->tick_ns);
-    q->status = kap_engine_with_task(opt->engine, task, report_progress, &d, &q->err);
+    d.is_complete = true;
+    q->status = flush_blocks(&d, &q->err);
     if (q->status == KAP_OK && opt->store_state && a->depends_on_past)
         opt->store_state(opt->store_ctx, task);
 }

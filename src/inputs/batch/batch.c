@@ -43,6 +43,8 @@ static void stop_askers(struct asker *first)
     for (struct asker *a = first; a; a = a->next) {
         atomic_store(&a->stopped, true);
         batch_cancel_tick(a);
+        if (a->query)
+            batch_dispatch_query(a->query);
         a->owner->stats.scheduled--;
     }
 }
@@ -53,7 +55,7 @@ static void remove_task(struct kap_batches *b, struct kap_str id)
     for (struct asker *first; (first = kap_map_del(b->tasks, id));) {
         stop_askers(first);
         for (const struct asker *a = first; a; a = a->next)
-            while (a->busy)
+            while (a->query)
                 kap_cond_wait(&b->ended, &b->lock);
         free_askers(first);
     }

@@ -38,9 +38,10 @@ struct asker {
     size_t tick_place;      /* in kap_batches.by_tick; SIZE_MAX: not in it */
     struct store *store;    /* NULL: it has not been due yet */
     struct kap_store_attempts attempts;
-    unsigned set_backs;       /* of the clock, that it has followed */
-    int64_t repeats_until_ns; /* Earlier ticks were asked for before the clock was set back. */
-    bool busy, yields, depends_on_past;
+    unsigned set_backs;        /* of the clock, that it has followed */
+    int64_t repeats_until_ns;  /* Earlier ticks were asked for before the clock was set back. */
+    struct batch_query *query; /* that is under way; NULL: it is not busy */
+    bool depends_on_past;
     _Atomic bool stopped;
     struct asker *first, *next; /* those of one task, which are stopped together */
 };
@@ -66,18 +67,22 @@ struct kap_batches {
     bool has_watcher, is_reporting, is_halted;
 };
 
-/* --- ask.c; without the lock --- */
+/* --- ask.c --- */
 
 struct batch_query {
     struct asker *asker;
     int64_t tick_ns;
-    uint64_t left_out;    /* ticks before this one */
-    bool is_blamed;       /* A failure is the fault of the query, and not of the store. */
+    uint64_t left_out;          /* ticks before this one */
+    bool is_blamed;             /* A failure is the fault of the query, and not of the store. */
+    struct kap_once_call *call; /* NULL: each replica asks */
+    _Atomic bool has_thread;
     struct kap_error err; /* This and the rest are results. */
     enum kap_status status;
     enum kap_store_outcome outcome;
 };
-void batch_make_query(struct batch_query *q);
+/* With the lock held. `is_ready` is called when this member has to make the query, or has the answer of another one. */
+void batch_announce_query(struct batch_query *q, void (*is_ready)(void *query));
+void batch_make_query(struct batch_query *q); /* without the lock */
 
 /* --- schedule.c; with the lock held --- */
 
@@ -86,6 +91,7 @@ enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err
 void batch_free_schedule(struct kap_batches *b);                                   /* after a halt, without the lock */
 void batch_plan_tick(struct asker *a, int64_t after_ns);
 void batch_cancel_tick(struct asker *a);
+void batch_dispatch_query(void *query); /* Gives it a thread, unless it has one. Needs no lock. */
 /* Visits the askers whose tick is not after `until_ns`. The others cost nothing. */
 void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns, void (*fn)(const struct asker *a, void *ctx),
                        void *ctx);

@@ -1,5 +1,6 @@
 /* When the queries of batch tasks run. An asker waits in the schedule until it is due, then at its store until the gate lets it
- * pass, and then makes its query on a thread of the pool. One thread, the watcher, follows the clock and never waits for a store. */
+ * pass, and then for the leader's decision or the answer of another replica. Only then does it get a thread of the pool.
+ * One thread, the watcher, follows the clock and never waits for a store. */
 #include "inputs/batch/impl.h"
 
 #include "base/log.h"
@@ -71,7 +72,7 @@ void batch_cancel_tick(struct asker *a)
 static void schedule_tick(struct asker *a, int64_t tick_ns, int64_t due_ns)
 {
     struct kap_batches *b = a->owner;
-    assert(!a->busy);
+    assert(!a->query);
     batch_cancel_tick(a);
     a->tick_ns = tick_ns;
     a->due_ns = due_ns;
@@ -193,7 +194,23 @@ static void review_stores(struct kap_batches *b, int64_t now_ns)
 
 /* --- queries --- */
 
-static void run_query(void *asker);
+static void run_query(void *query);
+
+void batch_dispatch_query(void *query)
+{
+    struct batch_query *q = query;
+    if (!atomic_exchange(&q->has_thread, true))
+        kap_pool_run(q->asker->owner->pool, run_query, q);
+}
+
+static struct batch_query *new_query(struct asker *a)
+{
+    struct batch_query *q = KAP_NEW(struct batch_query);
+    q->asker = a;
+    q->is_blamed = kap_store_blames_query(&a->attempts);
+    q->tick_ns = kap_batch_source_catch_up(a->source, a->tick_ns, kap_clock_wall(a->owner->opt.clock), &q->left_out);
+    return q;
+}
 
 static void begin_queries(struct kap_batches *b, struct store *s, int64_t mono_ns)
 {
@@ -205,10 +222,9 @@ static void begin_queries(struct kap_batches *b, struct store *s, int64_t mono_n
         }
         struct asker *a = kap_heap_peek(&s->ready);
         move_asker(a, NULL);
-        a->busy = true;
-        a->yields = s->gate.yields;
+        a->query = new_query(a);
         kap_store_begin_query(&s->gate, &a->attempts, mono_ns);
-        kap_pool_run(b->pool, run_query, a);
+        batch_announce_query(a->query, batch_dispatch_query);
     }
 }
 
@@ -253,23 +269,22 @@ static bool plan_next_query(struct kap_batches *b, const struct batch_query *q)
     return is_done;
 }
 
-static void run_query(void *asker)
+static void run_query(void *query)
 {
-    struct asker *a = asker;
+    KAP_AUTO_FREE struct batch_query *q = query;
+    struct asker *a = q->asker;
     struct kap_batches *b = a->owner;
-    struct batch_query q = { .asker = a, .is_blamed = kap_store_blames_query(&a->attempts) };
-    q.tick_ns = kap_batch_source_catch_up(a->source, a->tick_ns, kap_clock_wall(b->opt.clock), &q.left_out);
-    batch_make_query(&q);
+    batch_make_query(q);
     kap_lock(&b->lock);
     const int64_t mono_ns = kap_clock_mono(b->opt.clock);
-    a->busy = false;
+    a->query = NULL;
     b->stats.queries++;
-    b->stats.failures += q.status != KAP_OK;
-    note_outcome(&q);
+    b->stats.failures += q->status != KAP_OK;
+    note_outcome(q);
     begin_queries(b, a->store, mono_ns);
     if (atomic_load(&a->stopped))
         pthread_cond_broadcast(&b->ended);
-    else if (plan_next_query(b, &q))
+    else if (plan_next_query(b, q))
         batch_report_answer(b);
     kap_unlock(&b->lock);
 }

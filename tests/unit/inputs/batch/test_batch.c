@@ -52,9 +52,33 @@ static _Atomic bool has_begun;               /* a query */
 static _Atomic enum kap_status taken_midway; /* the state, after the rows of the latest query and before its end */
 static char latest_name[128];                /* under which the replicas share the answer */
 
-static enum kap_once_end run_here(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret)
+static struct kap_once_call {
+    const char *answer; /* of another replica; NULL: this one makes the query */
+    void (*is_ready)(void *arg);
+    void *_Atomic arg;
+} once;
+
+static struct kap_once_call *begin_once(void *ctx, const struct kap_once_work *work, void (*is_ready)(void *arg),
+                                        void *arg)
 {
     snprintf(latest_name, sizeof latest_name, "%.*s", KAP_STR_ARG(work->name));
+    once.is_ready = is_ready;
+    if (once.answer)
+        once.arg = arg;
+    else
+        is_ready(arg);
+    return &once;
+}
+
+static enum kap_once_end finish_once(struct kap_once_call *call, const struct kap_once_work *work,
+                                     struct kap_once_result *ret)
+{
+    if (call->answer && *work->cancel)
+        return KAP_ONCE_CANCELLED;
+    if (call->answer) {
+        kap_buf_adds(&ret->data, call->answer);
+        return KAP_ONCE_KNOWN;
+    }
     has_begun = true;
     (void)work->run(work->ctx, NULL);
     KAP_AUTO_BUF struct kap_buf state = { 0 };
@@ -83,7 +107,7 @@ static void open_all(const char *script, const struct server_answer *answers, si
     kap_tick_script_free(s);
     const struct kap_task_options o = { .id = KAP_STR("t"), .graph = t.graph, .dbrps = &dbrp, .ndbrps = 1 };
     OK(kap_engine_start(t.engine, &o, &err), &err);
-    const struct kap_batches_options bo = { t.engine, t.db, &test_clock, NULL, run_here };
+    const struct kap_batches_options bo = { t.engine, t.db, &test_clock, NULL, begin_once, finish_once };
     has_begun = false;
     t.batches = kap_batches_new(&bo);
     OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, atomic_load(&now_ns), (struct kap_batch_past){ 0 },
@@ -171,6 +195,39 @@ TEST(late_ticks_are_asked_for_one_after_the_other)
     asked(2, "00:00:30");
     asked(3, "00:00:40");
     close_all();
+}
+
+static void *await_announcement(const char *time)
+{
+    atomic_store(&now_ns, at(time));
+    for (int i = 0; i < 30000 && !once.arg; i++)
+        kap_sleep(KAP_MS);
+    assert_non_null(once.arg);
+    return atomic_exchange(&once.arg, NULL);
+}
+
+TEST(all_series_of_another_replica_arrive_and_a_stop_does_not_wait_for_it)
+{
+    enum { SERIES = 150 };
+    KAP_AUTO_BUF struct kap_buf answer = { 0 };
+    kap_buf_adds(&answer, "{\"results\":[{\"series\":[");
+    for (int i = 0; i < SERIES; i++)
+        kap_buf_addf(&answer,
+                     "{\"name\":\"m%d\",\"columns\":[\"time\",\"v\"],\"values\":[[\"2020-01-01T00:00:00Z\",1]]}%s", i,
+                     i + 1 < SERIES ? "," : "]}]}\n");
+    const struct server_answer unused = { .status = 503 };
+    once.answer = answer.p;
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &unused, 1);
+    void *query = await_announcement("2020-01-01T00:00:10Z");
+    assert_int_equal(points(), 0);
+    once.is_ready(query);
+    assert_int_equal(wait_for(1).failures, 0);
+    (void)await_announcement("2020-01-01T00:00:20Z");
+    kap_batches_stop(t.batches, KAP_STR("t"));
+    assert_int_equal(points(), SERIES);
+    close_all();
+    once.answer = NULL;
 }
 
 static void no_tick(void *ctx)
