@@ -17,11 +17,12 @@ struct kap_stats_service {
 
 /* The statistics of all members would reach each of them, so their traffic grows with the square of the cluster's size.
  * While no task can read them, they are only counted as this member's `ingress`. */
-static enum kap_status write_in_cluster(const struct kap_api *api, const struct kap_write *w, struct kap_error *err)
+static enum kap_status write_in_cluster(const struct kap_api *api, const struct kap_write *w, bool is_read,
+                                        struct kap_error *err)
 {
     struct kap_input *in = NULL;
     size_t n;
-    if (kap_tasks_use_database(api->tasks, w->db))
+    if (is_read)
         return kap_order_send_lines(api->order, w, false, err);
     const enum kap_status st = kap_engine_parse(api->engine, w, &in, &n, err);
     kap_input_free(in);
@@ -32,14 +33,16 @@ static void write_all(const struct kap_stats_service *s, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct kap_error err;
-    kap_api_stats_lines(s->api, s->httpd, now_ns, &lines);
+    const bool has_members = kap_order_has_members(s->api->order);
+    const bool is_read = !has_members || kap_tasks_use_database(s->api->tasks, s->config->database);
+    kap_api_stats_lines(s->api, s->httpd, now_ns, !is_read, &lines);
     const struct kap_write w = { .db = s->config->database,
                                  .rp = s->config->retention_policy,
                                  .precision = KAP_STR("n"),
                                  .body = kap_buf_str(&lines),
                                  .is_own = true };
-    const enum kap_status st = kap_order_has_members(s->api->order) ? write_in_cluster(s->api, &w, &err)
-                                                                    : kap_engine_write(s->api->engine, &w, NULL, &err);
+    const enum kap_status st = has_members ? write_in_cluster(s->api, &w, is_read, &err)
+                                           : kap_engine_write(s->api->engine, &w, NULL, &err);
     if (st != KAP_OK)
         kap_log(KAP_LOG_ERROR, "stats", "cannot write statistics", kap_kv_s("err", err.msg));
 }

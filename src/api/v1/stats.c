@@ -219,6 +219,21 @@ static void line_end(void *ctx)
     kap_buf_addf(l->out, "%s %lld\n", l->values ? "" : " none=0i", (long long)l->time_ns);
 }
 
+static void write_bare_line(void *ctx, const char *name, const char *const *tags)
+{
+    const struct lines *l = ctx;
+    add_escaped(l->out, name);
+    kap_buf_add(l->out, KAP_STR(" none=0i\n"));
+}
+
+static void skip_value(void *ctx, const char *name, int64_t v)
+{
+}
+
+static void skip_end(void *ctx)
+{
+}
+
 static void write_runtime(struct kap_stat_writer *w)
 {
     struct kap_process_figures p;
@@ -229,11 +244,14 @@ static void write_runtime(struct kap_stat_writer *w)
     kap_stat_end(w);
 }
 
-void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t time_ns, struct kap_buf *out)
+void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t time_ns, bool are_only_counted,
+                         struct kap_buf *out)
 {
-    static const struct kap_stats_form form = { line_begin, line_value, line_end, line_real };
+    static const struct kap_stats_form full = { line_begin, line_value, line_end, line_real };
+    static const struct kap_stats_form bare = { write_bare_line, skip_value, skip_end };
     const struct kap_task_counts counts = kap_tasks_count(api->tasks);
-    struct kap_stat_writer w = { .form = &form, .ctx = &(struct lines){ .out = out, .time_ns = time_ns } };
+    struct kap_stat_writer w = { .form = are_only_counted ? &bare : &full,
+                                 .ctx = &(struct lines){ .out = out, .time_ns = time_ns } };
     KAP_AUTO_FREE char *hostname = kap_strndup(api->hostname.p, api->hostname.n);
     w.hostname = hostname;
     kap_cluster_get_ids(api->cluster, w.cluster_id, w.server_id);
@@ -243,6 +261,6 @@ void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t
     kap_stat(&w, KAP_STAT_GAUGE, "num_tasks", (int64_t)counts.tasks);
     kap_stat_real(&w, "uptime", kap_api_uptime_s(api));
     kap_stat_end(&w);
-    kap_api_each_stat(api, h, &form, w.ctx);
+    kap_api_each_stat(api, h, w.form, w.ctx);
     write_runtime(&w);
 }

@@ -12,7 +12,8 @@ void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const str
 void kap_api_each_memory(const struct kap_process_figures *p, const char *heap_in_use, kap_stat_value_fn value,
                          void *ctx);
 double kap_api_uptime_s(const struct kap_api *api);
-/* As line protocol, one line for each statistic, with the time given. */
-void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t time_ns, struct kap_buf *out);
+/* As line protocol, one line for each statistic, with the time given. Lines that are only counted have no tags and values. */
+void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t time_ns, bool are_only_counted,
+                         struct kap_buf *out);
 
 #endif
