@@ -134,7 +134,7 @@ static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def,
     def->created_ns = def->modified_ns = kap_clock_wall(t->opt.clock);
     if (def->enabled) {
         def->last_enabled_ns = def->created_ns;
-        kap_definition_begin_run(def, def->created_ns);
+        kap_definition_begin_run(t, def, def->created_ns);
     }
     return st;
 }
@@ -279,7 +279,7 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
         if (turned_on)
             def->last_enabled_ns = def->modified_ns;
         if (starts)
-            kap_definition_begin_run(def, def->modified_ns);
+            kap_definition_begin_run(t, def, def->modified_ns);
         st = put_update(t, old, def, err);
         if (st == KAP_OK && def->enabled && (reloads || tries_again))
             st = kap_tasks_reload(t, def, true, err);

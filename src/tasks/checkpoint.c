@@ -53,7 +53,8 @@ struct kap_checkpoint_writer {
     char *task;
     uint64_t graph;
     struct kap_hash *hash;
-    size_t bytes;
+    size_t header_bytes, bytes;
+    size_t old_bytes; /* of the file, if it is a spare one */
 };
 
 static uint64_t sum_of_position(int64_t position_ns)
@@ -98,19 +99,6 @@ static size_t header_bytes(const struct kap_checkpoint_writer *w)
     return longest.n + 1;
 }
 
-static bool write_all(int fd, struct kap_str s)
-{
-    while (s.n) {
-        const ssize_t k = write(fd, s.p, s.n);
-        if (k < 0 && errno == EINTR)
-            continue;
-        if (k < 0)
-            return false;
-        s = kap_strn(s.p + k, s.n - (size_t)k);
-    }
-    return true;
-}
-
 static void writer_free(struct kap_checkpoint_writer *w)
 {
     close(w->fd);
@@ -120,34 +108,69 @@ static void writer_free(struct kap_checkpoint_writer *w)
     kap_free(w);
 }
 
-enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint64_t graph,
-                                     struct kap_checkpoint_writer **ret, struct kap_error *err)
+/* A file with a second link belongs to somebody's copy of the folder. */
+static bool open_spare(struct kap_checkpoint_spares *spares, struct kap_checkpoint_writer *w)
+{
+    struct stat info;
+    if (!spares || spares->nusable == 0)
+        return false;
+    KAP_AUTO_FREE char *path = spares->paths[--spares->nusable];
+    spares->paths[spares->nusable] = spares->paths[--spares->n];
+    w->fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (w->fd < 0 || fstat(w->fd, &info) != 0 || info.st_nlink != 1) {
+        kap_close(&w->fd);
+        unlink(path);
+        return false;
+    }
+    w->path = KAP_STEAL(path);
+    w->old_bytes = (size_t)info.st_size;
+    return true;
+}
+
+void kap_checkpoint_remove_spares(struct kap_checkpoint_spares *spares)
+{
+    for (size_t i = 0; i < spares->n; i++) {
+        unlink(spares->paths[i]);
+        kap_free(spares->paths[i]);
+    }
+    spares->n = spares->nusable = 0;
+}
+
+static enum kap_status create_temporary(const char *dir, struct kap_str task, struct kap_checkpoint_writer *w,
+                                        struct kap_error *err)
 {
     static _Atomic unsigned writes; /* two writers of one task do not meet */
     char suffix[32];
     snprintf(suffix, sizeof suffix, ".%u" TEMPORARY, writes++);
     KAP_AUTO_FREE char *path = path_of(dir, task, suffix);
-    const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0)
+    w->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (w->fd < 0)
         return fail_errno(err, "create", path);
-    struct kap_checkpoint_writer *w = KAP_NEW(struct kap_checkpoint_writer);
-    *w = (struct kap_checkpoint_writer){ .fd = fd, .path = KAP_STEAL(path), .graph = graph };
+    w->path = KAP_STEAL(path);
+    return KAP_OK;
+}
+
+enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint64_t graph,
+                                     struct kap_checkpoint_spares *spares, struct kap_checkpoint_writer **ret,
+                                     struct kap_error *err)
+{
+    KAP_AUTO_FREE struct kap_checkpoint_writer *w = KAP_NEW(struct kap_checkpoint_writer);
+    if (!open_spare(spares, w))
+        KAP_TRY(create_temporary(dir, task, w, err));
+    w->graph = graph;
     w->task = kap_strndup(task.p, task.n);
     w->hash = kap_hash_new();
-    if (lseek(fd, (off_t)header_bytes(w), SEEK_SET) < 0) {
-        (void)fail_errno(err, "write", w->path);
-        kap_checkpoint_drop(w);
-        return KAP_EIO;
-    }
-    *ret = w;
+    w->header_bytes = header_bytes(w);
+    *ret = KAP_STEAL(w);
     return KAP_OK;
 }
 
 enum kap_status kap_checkpoint_add(struct kap_checkpoint_writer *w, struct kap_str piece, struct kap_error *err)
 {
+    const size_t offset = w->header_bytes + w->bytes;
     kap_hash_add(w->hash, piece);
     w->bytes += piece.n;
-    return write_all(w->fd, piece) ? KAP_OK : fail_errno(err, "write", w->path);
+    return kap_write_at(w->fd, offset, piece) ? KAP_OK : fail_errno(err, "write", w->path);
 }
 
 void kap_checkpoint_drop(struct kap_checkpoint_writer *w)
@@ -165,10 +188,11 @@ enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, int64_t posi
     const uint64_t sum = kap_hash_end(w->hash);
     w->hash = kap_hash_new();
     put_header(&header, w, (int64_t)w->bytes, sum, position_ns);
-    for (size_t n = header_bytes(w) - 1; header.n < n;)
+    while (header.n < w->header_bytes - 1)
         kap_buf_addc(&header, ' ');
     kap_buf_addc(&header, '\n');
-    if (!kap_write_at(w->fd, 0, kap_buf_str(&header))) {
+    const size_t size = header.n + w->bytes;
+    if (!kap_write_at(w->fd, 0, kap_buf_str(&header)) || (size < w->old_bytes && ftruncate(w->fd, (off_t)size) != 0)) {
         (void)fail_errno(err, "write", w->path);
         kap_checkpoint_drop(w);
         return KAP_EIO;
@@ -186,11 +210,15 @@ static enum kap_status sync_path(const char *path, int (*sync_fd)(int fd), struc
     return st;
 }
 
-enum kap_status kap_checkpoint_sync(char *const *temporaries, size_t n, struct kap_error *err)
+enum kap_status kap_checkpoint_sync(char *const *temporaries, size_t n, struct kap_checkpoint_spares *spares,
+                                    struct kap_error *err)
 {
-    if (n > KAP_CHECKPOINT_FEW && sync_path(temporaries[0], syncfs, err) == KAP_OK)
-        return KAP_OK;
-    for (size_t i = 0; i < n; i++)
+    const bool is_all_synced = n > KAP_CHECKPOINT_FEW && sync_path(temporaries[0], syncfs, err) == KAP_OK;
+    if (spares)
+        spares->are_wanted = is_all_synced;
+    if (spares && is_all_synced)
+        spares->nusable = spares->n;
+    for (size_t i = 0; i < n && !is_all_synced; i++)
         KAP_TRY(sync_path(temporaries[i], fsync, err));
     return KAP_OK;
 }
@@ -199,13 +227,13 @@ enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint6
                                      int64_t position_ns, char **temporary, struct kap_error *err)
 {
     struct kap_checkpoint_writer *w;
-    KAP_TRY(kap_checkpoint_begin(dir, task, graph, &w, err));
+    KAP_TRY(kap_checkpoint_begin(dir, task, graph, NULL, &w, err));
     if (kap_checkpoint_add(w, state, err) != KAP_OK) {
         kap_checkpoint_drop(w);
         return KAP_EIO;
     }
     KAP_TRY(kap_checkpoint_end(w, position_ns, temporary, err));
-    const enum kap_status st = kap_checkpoint_sync(temporary, 1, err);
+    const enum kap_status st = kap_checkpoint_sync(temporary, 1, NULL, err);
     if (st != KAP_OK)
         kap_checkpoint_abandon(*temporary);
     return st;
@@ -227,6 +255,18 @@ enum kap_status kap_checkpoint_commit(const char *dir, struct kap_str task, cons
 {
     KAP_TRY(kap_checkpoint_rename(dir, task, temporary, err));
     return kap_folder_sync(dir, err);
+}
+
+/* The exchange fails if the task has no checkpoint, or if the file system does not support it. */
+enum kap_status kap_checkpoint_exchange(const char *dir, struct kap_str task, const char *temporary,
+                                        struct kap_checkpoint_spares *spares, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    if (!spares->are_wanted || spares->n == KAP_COUNT(spares->paths) ||
+        renameat2(AT_FDCWD, temporary, AT_FDCWD, path, RENAME_EXCHANGE) != 0)
+        return kap_checkpoint_rename(dir, task, temporary, err);
+    spares->paths[spares->n++] = kap_strdup(temporary);
+    return KAP_OK;
 }
 
 void kap_checkpoint_abandon(const char *temporary)

@@ -5,6 +5,7 @@
 #include "base/map.h"
 #include "config/definitions/files.h"
 #include "stream/engine/engine.h"
+#include "tasks/checkpoint.h"
 #include "tasks/failing.h"
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
@@ -117,10 +118,11 @@ struct kap_tasks {
     bool has_unsynced_names;        /* The saver has renamed checkpoints since it has synced their folder. */
     int64_t save_at_ns;             /* when the saver writes all checkpoints; monotonic */
     _Atomic bool saves_again;
-    _Atomic bool has_failed_to_keep; /* set by kap_tasks_keep() */
-    struct kap_log_mark round_at;    /* of the saver's previous round over all tasks */
-    int64_t credit_bytes;            /* see postponing.c */
-    uint64_t positions_hash;         /* of the positions that the saver has stored last */
+    _Atomic bool has_failed_to_keep;     /* set by kap_tasks_keep() */
+    struct kap_log_mark round_at;        /* of the saver's previous round over all tasks */
+    int64_t credit_bytes;                /* see postponing.c */
+    uint64_t positions_hash;             /* of the positions that the saver has stored last */
+    struct kap_checkpoint_spares spares; /* of the saver */
 };
 
 /* What a request asks for; strings are borrowed from `json`. */
@@ -145,7 +147,7 @@ struct kap_task_request {
 /* record.c */
 struct kap_definition *kap_definition_new(void);
 struct kap_definition *kap_definition_copy(const struct kap_definition *d);
-void kap_definition_begin_run(struct kap_definition *d, int64_t run_ns);
+void kap_definition_begin_run(const struct kap_tasks *t, struct kap_definition *d, int64_t run_ns);
 struct kap_definition *kap_definition_ref(struct kap_definition *d);
 void kap_definition_unref(struct kap_definition *d); /* NULL is fine */
 void kap_definition_set_dbrps(struct kap_definition *d, const struct kap_dbrp *v, size_t n);
@@ -179,6 +181,9 @@ enum kap_status kap_tasks_remove(struct kap_tasks *t, enum kap_definition_kind k
 /* All of a kind whose ID fits, in byte order of the IDs; owned array of references. */
 struct kap_definition **kap_tasks_match(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str pattern,
                                         size_t *ret_n);
+/* The same for the tasks that `is_wanted`, which is called under the lock. NULL: all. */
+struct kap_definition **kap_tasks_select(struct kap_tasks *t, bool (*is_wanted)(const struct kap_task_entry *e),
+                                         size_t *ret_n);
 char *kap_tasks_error(struct kap_tasks *t, struct kap_str id); /* owned; NULL: none */
 void kap_tasks_set_error(struct kap_tasks *t, struct kap_str id, const char *error);
 void kap_task_entry_set_error(struct kap_task_entry *e, const char *error); /* under the table's lock */

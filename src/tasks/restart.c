@@ -175,11 +175,16 @@ void kap_tasks_restart_due(struct kap_tasks *t)
     kap_definition_unref(def);
 }
 
+static bool has_failures(const struct kap_task_entry *e)
+{
+    return e->restart.failures > 0;
+}
+
 void kap_tasks_each_failing(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_failing *f), void *ctx)
 {
     const int64_t now_ns = kap_clock_mono(t->opt.clock);
     size_t n;
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    struct kap_definition **v = kap_tasks_select(t, has_failures, &n);
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_FREE char *error = kap_tasks_error(t, v[i]->id);
         kap_lock(&t->lock);

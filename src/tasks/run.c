@@ -236,10 +236,11 @@ int64_t kap_tasks_enabled_run(struct kap_tasks *t, struct kap_str id)
     return run_ns;
 }
 
-void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx)
+static void visit_enabled(struct kap_tasks *t, bool (*is_wanted)(const struct kap_task_entry *e),
+                          void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx)
 {
     size_t n;
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    struct kap_definition **v = kap_tasks_select(t, is_wanted, &n);
     for (size_t i = 0; i < n; i++) {
         const struct kap_running r = kap_tasks_running(t, v[i]->id);
         const struct kap_task_input in = { .id = v[i]->id,
@@ -252,6 +253,21 @@ void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const str
         kap_definition_unref(v[i]);
     }
     kap_free(v);
+}
+
+void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx)
+{
+    visit_enabled(t, NULL, fn, ctx);
+}
+
+static bool is_moving(const struct kap_task_entry *e)
+{
+    return e->running.seeking || e->running.leaving;
+}
+
+void kap_tasks_each_moving(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx)
+{
+    visit_enabled(t, is_moving, fn, ctx);
 }
 
 bool kap_tasks_use_database(struct kap_tasks *t, struct kap_str db)

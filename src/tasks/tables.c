@@ -85,8 +85,9 @@ static int by_id(const void *a, const void *b)
     return kap_str_cmp((*x)->id, (*y)->id);
 }
 
-struct kap_definition **kap_tasks_match(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str pattern,
-                                        size_t *ret_n)
+static struct kap_definition **list_definitions(struct kap_tasks *t, enum kap_definition_kind kind,
+                                                struct kap_str pattern,
+                                                bool (*is_wanted)(const struct kap_task_entry *e), size_t *ret_n)
 {
     kap_lock(&t->lock);
     struct kap_definition **v = KAP_ARRAY(struct kap_definition *, kap_map_len(table(t, kind)) + 1);
@@ -95,13 +96,25 @@ struct kap_definition **kap_tasks_match(struct kap_tasks *t, enum kap_definition
     void *value;
     while (kap_map_next(table(t, kind), &i, &id, &value)) {
         const struct kap_task_entry *e = value;
-        if (pattern.n == 0 || kap_glob(pattern, id) == 1)
+        if ((!is_wanted || is_wanted(e)) && (pattern.n == 0 || kap_glob(pattern, id) == 1))
             v[n++] = kap_definition_ref(e->def);
     }
     kap_unlock(&t->lock);
     qsort(v, n, sizeof *v, by_id);
     *ret_n = n;
     return v;
+}
+
+struct kap_definition **kap_tasks_match(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str pattern,
+                                        size_t *ret_n)
+{
+    return list_definitions(t, kind, pattern, NULL, ret_n);
+}
+
+struct kap_definition **kap_tasks_select(struct kap_tasks *t, bool (*is_wanted)(const struct kap_task_entry *e),
+                                         size_t *ret_n)
+{
+    return list_definitions(t, KAP_DEFINITION_TASK, KAP_STR(""), is_wanted, ret_n);
 }
 
 char *kap_tasks_error(struct kap_tasks *t, struct kap_str id)

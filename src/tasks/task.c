@@ -55,6 +55,7 @@ static void refuse_new_work(struct kap_tasks *t)
     kap_tasks_unregister(t);
     t->ending = true;
     kap_timer_stop(&t->saver);
+    kap_checkpoint_remove_spares(&t->spares);
 }
 
 void kap_tasks_end(struct kap_tasks *t)

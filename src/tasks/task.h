@@ -84,7 +84,8 @@ struct kap_tasks_options {
      * nodes take their levels from there. Unless `run_ns` is 0, also those of that run on other members; true: there are
      * other members. May be NULL. */
     bool (*reloads)(void *ctx, struct kap_str id, int64_t run_ns);
-    void *placed_ctx; /* of the functions from `placed` on */
+    bool (*can_spread)(void *ctx); /* All members are known to shift the ticks of batch tasks. NULL: they are. */
+    void *placed_ctx;              /* of the functions from `placed` on */
     /* Directory of the states of running tasks. They are saved by kap_tasks_stop(), before a reload, and every
      * interval (0: only then), and used at the next start. Borrowed. NULL: states are not kept. */
     const char *checkpoints;
@@ -183,6 +184,8 @@ struct kap_task_input {
 };
 int64_t kap_tasks_enabled_run(struct kap_tasks *t, struct kap_str id); /* 0: not enabled */
 void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx);
+/* Only those that seek or leave. */
+void kap_tasks_each_moving(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx);
 /* Some task names the database. A disabled one counts, as its input can be recorded. */
 bool kap_tasks_use_database(struct kap_tasks *t, struct kap_str db);
 /* Enabled tasks that do not run, and why. */

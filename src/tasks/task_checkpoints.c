@@ -18,7 +18,9 @@
 
 #define GATHER_NS (100 * KAP_MS)     /* for other tasks that start */
 #define BUSY_PAUSE_NS (400 * KAP_MS) /* after a round with several tasks, so that more of them share the next sync */
-enum { SAVED_TOGETHER = 512, SAVED_TOGETHER_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
+#define CROWDED_PAUSE_NS KAP_S       /* the same after a round with more than CROWDED_TASKS */
+enum { CROWDED_TASKS = 20, SAVED_TOGETHER = 512, SAVED_TOGETHER_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
+enum { SPARE_BYTES = 16 << 10 }; /* A larger file does not stay as a spare one. */
 
 static bool keeps(const struct kap_tasks *t)
 {
@@ -163,12 +165,13 @@ static void postpone_saving(struct kap_tasks *t, struct kap_str id)
 }
 
 /* KAP_ENOTFOUND: the task has no state. KAP_ESTATE: it does not execute any more, or is saved later. */
-static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint64_t graph, char **temporary,
-                                   struct kap_buf *copy, int64_t *ret_position_ns, struct kap_error *err)
+static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint64_t graph,
+                                   struct kap_checkpoint_spares *spares, char **temporary, struct kap_buf *copy,
+                                   int64_t *ret_position_ns, struct kap_error *err)
 {
     struct writing wr = { .copy = copy, .err = err };
     struct kap_error gone;
-    KAP_TRY(kap_checkpoint_begin(t->opt.checkpoints, id, graph, &wr.w, err));
+    KAP_TRY(kap_checkpoint_begin(t->opt.checkpoints, id, graph, spares, &wr.w, err));
     const struct kap_save_sink sink = {
         .part = write_part, .ctx = &wr, .ret_position_ns = ret_position_ns, .is_impatient = !kap_stop_is_overdue()
     };
@@ -208,8 +211,8 @@ static bool begin_saving(struct kap_tasks *t, struct kap_str id, bool also_uncha
     ret->mark = kap_tasks_mark_log(t);
     ret->is_copied = t->opt.saved && t->opt.keeps_copies(t->opt.placed_ctx);
     ret->input_ns = ret->is_copied && is_stream_task(t, id) ? t->opt.position(t->opt.placed_ctx) : 0;
-    ret->status = write_state(t, id, ret->running.graph, &ret->temporary, ret->is_copied ? &ret->state : NULL,
-                              &ret->position_ns, &err);
+    ret->status = write_state(t, id, ret->running.graph, &t->spares, &ret->temporary,
+                              ret->is_copied ? &ret->state : NULL, &ret->position_ns, &err);
     if (ret->status == KAP_OK || ret->status == KAP_ENOTFOUND)
         return true;
     if (ret->status != KAP_ESTATE)
@@ -239,7 +242,10 @@ static void commit(struct kap_tasks *t, const struct saving *s)
     enum kap_status st = KAP_OK;
     kap_lock(&t->change);
     const bool same = kap_tasks_running(t, s->id).generation == s->running.generation;
-    if (same && s->status == KAP_OK)
+    const bool was_small = s->running.saved_bytes > 0 && s->running.saved_bytes <= SPARE_BYTES;
+    if (same && s->status == KAP_OK && was_small)
+        st = kap_checkpoint_exchange(t->opt.checkpoints, s->id, s->temporary, &t->spares, &err);
+    else if (same && s->status == KAP_OK)
         st = kap_checkpoint_rename(t->opt.checkpoints, s->id, s->temporary, &err);
     else if (same)
         kap_checkpoint_remove(t->opt.checkpoints, s->id);
@@ -268,7 +274,7 @@ static enum kap_status sync_all(struct kap_tasks *t, const struct savings *all, 
         if (s->temporary)
             files[n++] = s->temporary;
     t->has_unsynced_names |= n > 0;
-    return kap_checkpoint_sync(files, n, err);
+    return kap_checkpoint_sync(files, n, &t->spares, err);
 }
 
 /* After a crash no task makes the outputs for the points that its checkpoint contains, so they must be stored first. */
@@ -304,10 +310,10 @@ void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
         if (kap_engine_worker_of(t->opt.engine, ids[i]) != (int)worker ||
             !kap_engine_await_task(t->opt.engine, ids[i], 0))
             continue;
-        enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, &temporary, NULL, &position_ns,
-                                         &err);
+        enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, NULL, &temporary, NULL,
+                                         &position_ns, &err);
         if (st == KAP_OK)
-            st = kap_checkpoint_sync(&temporary, 1, &err);
+            st = kap_checkpoint_sync(&temporary, 1, NULL, &err);
         if (st == KAP_OK)
             st = kap_checkpoint_commit(t->opt.checkpoints, ids[i], temporary, &err);
         if (st == KAP_ENOTFOUND)
@@ -395,6 +401,7 @@ static void save_all(struct kap_tasks *t, bool also_unchanged)
         if (!v[i].is_postponed)
             add_saving(t, all, v[i].def->id, also_unchanged);
     commit_all(t, all);
+    kap_checkpoint_remove_spares(&t->spares);
     if (t->has_unsynced_names)
         t->has_unsynced_names = kap_folder_sync(t->opt.checkpoints, NULL) != KAP_OK;
     if (!t->has_unsynced_names && !t->ending)
@@ -414,7 +421,9 @@ static void save_requested(struct kap_tasks *t)
     struct kap_map *due = t->save_due;
     t->save_due = kap_map_new();
     kap_unlock(&t->lock);
-    const int64_t least_pause_ns = kap_map_len(due) > KAP_CHECKPOINT_FEW / 2 ? BUSY_PAUSE_NS : 0;
+    const int64_t least_pause_ns = kap_map_len(due) > CROWDED_TASKS            ? CROWDED_PAUSE_NS
+                                   : kap_map_len(due) > KAP_CHECKPOINT_FEW / 2 ? BUSY_PAUSE_NS
+                                                                               : 0;
     t->rests_until_ns = began_ns + KAP_MAX(t->pause_ns, least_pause_ns); /* for requests during this round */
     for (size_t i = 0; !t->ending && kap_map_next(due, &i, &id, &unused);)
         add_saving(t, all, id, false);

@@ -448,17 +448,19 @@ static enum kap_status list(struct kap_tasks *t, enum kap_definition_kind kind, 
     return st;
 }
 
+static bool has_error(const struct kap_task_entry *e)
+{
+    return e->error != NULL;
+}
+
 void kap_tasks_each_failed(struct kap_tasks *t, void (*fn)(void *ctx, struct kap_str id, const char *error), void *ctx)
 {
     size_t n;
-    const struct kap_task_view view = { .limit = -1 };
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, view.pattern, &n);
+    struct kap_definition **v = kap_tasks_select(t, has_error, &n);
     for (size_t i = 0; i < n; i++) {
-        struct viewed one = { .tasks = t, .kind = KAP_DEFINITION_TASK, .def = v[i], .view = &view, .in_list = true };
-        look(&one);
-        if (v[i]->enabled && one.error && one.error[0])
-            fn(ctx, v[i]->id, one.error);
-        look_away(&one);
+        KAP_AUTO_FREE char *error = kap_tasks_error(t, v[i]->id);
+        if (v[i]->enabled && error && error[0])
+            fn(ctx, v[i]->id, error);
         kap_definition_unref(v[i]);
     }
     kap_free(v);

@@ -5,19 +5,23 @@ usage: upgrade.py BUILD
 environment: OLD_BUILDS  a folder with builds of earlier versions, NAME/cmd/kapacitord; by default they are built in build/
 """
 import contextlib
+import datetime
 import http.client
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
 import threading
 import time
 import unittest
+import urllib.parse
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / 'tests/e2e'))
 from cluster import Cluster, Failed, Sink, duplicates, wait_for, wait_settled  # noqa: E402
+from test_once import INFLUXDB, CountingInfluxDB  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PROTOCOL_1 = 'a56c9abb'  # a commit of Kapacitor 0.1.0
@@ -189,6 +193,31 @@ class Upgrade(unittest.TestCase):
     def test_member_by_member_from_release_3(self):
         self.begin(RELEASE_3)
         self.replace_members(same_protocol=True)
+
+    def test_ticks_are_spread_only_when_no_member_has_release_3(self):
+        influx = CountingInfluxDB()
+        self.addCleanup(influx.server.shutdown)
+        cluster = self.enterContext(Cluster(BUILD, ('new', 'old'), INFLUXDB % influx.url))
+        new, old = cluster.members
+        old.build = build_of(RELEASE_3)
+        cluster.start().join()
+
+        def find_phases(task):
+            """The microseconds of the ticks of a new task, which queries each second."""
+            def list_ticks():
+                return re.findall(rf"\.{task} .*time < '(.*?)'", urllib.parse.unquote_plus('\n'.join(influx.ranges)))
+            self.wait_healthy(new)
+            script = f"""dbrp "d"."r"\nbatch|query('SELECT value FROM d.r.{task}').period(1s).every(1s)"""
+            new.post('/tasks', {'id': task, 'script': script, 'status': 'enabled'})
+            wait_for('both run it', lambda: task in old.running(), 30)
+            wanted = len(list_ticks()) + 4
+            wait_for('four more queries', lambda: len(list_ticks()) >= wanted, 30)
+            return {datetime.datetime.fromisoformat(tick).microsecond for tick in list_ticks()}
+        self.assertEqual(len(find_phases('mixed')), 1)
+        self.assertEqual(old.stop(), 0)
+        old.build = BUILD
+        self.wait_healthy(old.start())
+        self.assertEqual([phase % 20000 for phase in find_phases('upgraded')], [0], 'one of the 50 steps')
 
     def set_level(self, member, id, level):
         """Writes a point, and waits for its notification."""

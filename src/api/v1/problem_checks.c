@@ -37,7 +37,7 @@ bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why)
     size_t seeking = kap_engine_is_restoring(api->engine);
     if (kap_api_is_waiting(api, false, why))
         return true;
-    kap_tasks_each_enabled(api->tasks, count_seeking, &seeking);
+    kap_tasks_each_moving(api->tasks, count_seeking, &seeking);
     if (seeking)
         kap_buf_adds(why, "tasks wait for their state");
     return seeking > 0;
@@ -91,7 +91,7 @@ static void check_readiness(struct check *c)
     if (c->asks_members)
         c->answers = kap_ask_all(api, NULL, KAP_STR("/ready"), KAP_STR(""));
     if (kap_api_is_unready(api, &why)) {
-        kap_tasks_each_enabled(api->tasks, name_seeking_task, &example);
+        kap_tasks_each_moving(api->tasks, name_seeking_task, &example);
         kap_buf_add(&why, kap_buf_str(&example));
         c->why_unready = why.p;
     }

@@ -73,7 +73,7 @@ static size_t release(struct kap_handover *h, bool let_go, bool any)
 {
     struct leavers l = { 0 };
     size_t left = 0;
-    kap_tasks_each_enabled(h->tasks, note_leaver, &l);
+    kap_tasks_each_moving(h->tasks, note_leaver, &l);
     const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
     for (size_t i = 0; i < p.n && l.n > 0; i++)
         ask_taker(h, &p, p.members[i], &l);

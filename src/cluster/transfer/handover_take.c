@@ -549,15 +549,20 @@ void handover_seek(struct kap_handover *h)
     const bool was_in_step = feed->in_step(feed->ctx, KAP_STR(""));
     const bool all_heard = n > 0 && was_in_step && handover_find_donors(h, v, n, &nheard);
     const int64_t until_ns = handover_now(h) + TAKING_NS;
+    bool has_transfer = false;
+    for (const struct seeker *s = h->seekers; s; s = s->next)
+        has_transfer |= s->taking.number != 0;
     for (size_t i = 0; i < n && !was_in_step; i++)
         v[i]->yields_since_ns = 0;
     for (size_t i = 0; i < n && was_in_step && feed->in_step(feed->ctx, KAP_STR("")); i++) {
         if (v[i]->is_needless || !takes_tasks(h)) {
             kap_tasks_let_go(h->tasks, kap_str(v[i]->id), true);
         } else if (v[i]->donor[0] && v[i]->held) {
-            const bool has_turn = v[i]->taking.number || (handover_now(h) < until_ns && !is_donor_busy(h, v[i]->donor));
+            const bool has_turn = v[i]->taking.number ||
+                                  (handover_now(h) < until_ns && !(has_transfer && is_donor_busy(h, v[i]->donor)));
             if (has_turn && wanted_run(h, v[i]) == v[i]->run_ns)
                 begin_from_donor(h, v[i]);
+            has_transfer |= v[i]->taking.number != 0;
         } else if (is_alone(h, v[i], all_heard, nheard)) {
             begin_alone(h, v[i]);
         }

@@ -809,14 +809,14 @@ enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id,
 {
     struct save sv = { .e = e, .sink = sink };
     enum kap_status st;
+    (void)kap_engine_await_task(e, id, INT64_MAX);
     do {
-        st = make_ready(e, id, sink->is_impatient, err);
-        if (st != KAP_OK)
-            break;
         kap_lock(&e->saves_lock);
         st = save_all(&sv, id, err);
         kap_unlock(&e->saves_lock);
-    } while (st == KAP_OK && sv.early); /* another thread has saved it meanwhile */
+        if (st == KAP_OK && sv.early)
+            st = make_ready(e, id, sink->is_impatient, err);
+    } while (st == KAP_OK && sv.early);
     kap_buf_done(&sv.out);
     return st;
 }

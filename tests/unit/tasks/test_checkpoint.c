@@ -60,6 +60,53 @@ static size_t count_files(void)
 
 /* --- the files --- */
 
+enum { MANY = KAP_CHECKPOINT_FEW + 1 };
+
+/* The tasks are "a", "b", and so on. Their states are different beginnings of `text`. */
+static void save_and_check_round(struct kap_checkpoint_spares *spares, size_t n, const char *text)
+{
+    struct kap_error err;
+    char *temporaries[MANY];
+    for (size_t i = 0; i < n; i++) {
+        struct kap_checkpoint_writer *w;
+        const char id[] = { (char)('a' + i), '\0' };
+        OK(kap_checkpoint_begin(dir, kap_str(id), 1, spares, &w, &err), &err);
+        OK(kap_checkpoint_add(w, kap_strn(text, strlen(text) - i), &err), &err);
+        OK(kap_checkpoint_end(w, POSITION_NS, &temporaries[i], &err), &err);
+    }
+    OK(kap_checkpoint_sync(temporaries, n, spares, &err), &err);
+    for (size_t i = 0; i < n; i++) {
+        KAP_AUTO_BUF struct kap_buf state = { 0 };
+        const char id[] = { (char)('a' + i), '\0' };
+        OK(kap_checkpoint_exchange(dir, kap_str(id), temporaries[i], spares, &err), &err);
+        OK(kap_checkpoint_read(dir, kap_str(id), 1, &state, &changed, &err), &err);
+        assert_true(kap_str_eq(kap_buf_str(&state), kap_strn(text, strlen(text) - i)));
+        kap_free(temporaries[i]);
+    }
+}
+
+TEST_WITH(a_replaced_file_is_used_again_only_after_a_sync_and_without_other_links, make_dir, drop_dir)
+{
+    struct kap_checkpoint_spares spares = { 0 };
+    KAP_AUTO_FREE char *first = kap_asprintf("%s/a.checkpoint", dir), *copy = kap_asprintf("%s/.copy", dir);
+    struct stat before, after;
+    save_and_check_round(&spares, MANY, "the state of the first round");
+    assert_int_equal(link(first, copy), 0);
+    assert_int_equal(stat(copy, &before), 0);
+    save_and_check_round(&spares, MANY, "the second one");
+    save_and_check_round(&spares, 1, "this round syncs only its own file");
+    assert_int_equal(count_files(), 2 * MANY);
+    save_and_check_round(&spares, MANY, "this round needs new files");
+    assert_int_equal(count_files(), 3 * MANY);
+    save_and_check_round(&spares, MANY, "shorter state");
+    save_and_check_round(&spares, MANY, "a state that is longer than the one in the spare file");
+    assert_int_equal(count_files(), 3 * MANY);
+    assert_int_equal(stat(copy, &after), 0);
+    assert_int_equal(after.st_size, before.st_size);
+    kap_checkpoint_remove_spares(&spares);
+    assert_int_equal(count_files(), MANY);
+}
+
 TEST_WITH(state_comes_back_whatever_the_task_is_called, make_dir, drop_dir)
 {
     char long_name[400];
