@@ -129,12 +129,14 @@ static void follow_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
     }
     if (kap_engine_is_ordered(b->opt.engine) && mono_ns - b->was_highest_ns < SETTLED_NS)
         return;
+    /* The ticks of that wait are made up. */
+    const int64_t set_to_ns = kap_engine_is_ordered(b->opt.engine) ? now_ns - SETTLED_NS : now_ns;
     b->set_backs++;
     b->highest_ns = now_ns;
-    b->done_ns = KAP_MIN(b->done_ns, now_ns);
+    b->done_ns = KAP_MIN(b->done_ns, set_to_ns);
     for (size_t i = 0; kap_map_next(b->tasks, &i, NULL, &first);)
         for (struct asker *a = first; a; a = a->next)
-            follow_set_back(a, now_ns);
+            follow_set_back(a, set_to_ns);
 }
 
 /* --- stores --- */
