@@ -120,6 +120,9 @@ static void set_members(struct kap_order *o, const struct kap_peer *peers, size_
     kap_unlock(&o->lock);
     if (n > 0 && !o->has_members)
         set_has_members(o, true, kap_engine_position(o->opts.engine));
+    else if (n > 0 &&
+             o->is_alone) /* Steady writes have kept it in the log. They must not let it win against the cluster. */
+        kap_delivery_had_input(o->delivery, 0, kap_engine_count(o->opts.engine) > 0);
     o->is_alone = n == 0;
     o->views = UINT64_MAX;
 }

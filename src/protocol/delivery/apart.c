@@ -47,10 +47,11 @@ static bool is_latest_judged_again(const struct kap_delivery *d, const struct ch
     return is_judged;
 }
 
-/* A member that has restarted does not know what it has sent. One without a common entry was a server of its own. */
+/* A member that has restarted does not know what it has sent. If either side was added since, the leader may lack the tasks. */
 static bool may_retract(struct kap_delivery *d, const struct peer *leader, uint64_t since, int64_t judges_after_ns)
 {
-    if (!judges_after_ns || d->log.restarted || since == 0 || d->log.last <= since || !d->input.reader.brings_after)
+    if (!judges_after_ns || d->log.restarted || leader->listed_at > leader->view.fits_at || since == 0 ||
+        d->log.last <= since || !d->input.reader.brings_after)
         return false;
     const int64_t apart_ns = d->now - leader->view.fits_at;
     const size_t outside = d->nlisted + 1 - KAP_MIN(leader->contact.status.size, d->nlisted);

@@ -376,7 +376,7 @@ static bool has_more_data(struct strength a, struct strength b)
         return is_fed_longer;
     if (!a.weight.is_long && !b.weight.is_long)
         return a.size == b.size ? a.weight.points > 2 * (b.weight.points + 1) : is_fed_longer;
-    return a.weight.points > b.weight.points + (is_fed_longer ? 0 : b.weight.points / 4 + 1);
+    return a.weight.points >= b.weight.points + (is_fed_longer ? 0 : b.weight.points / 4 + 2);
 }
 
 static bool is_stronger(struct strength a, struct strength b)

@@ -13,6 +13,15 @@ static bool hears_all(const struct kap_delivery *d)
     return heard == d->nlisted;
 }
 
+/* A server without members has no regular ticks, so its latest count may be old. */
+static bool has_new_member(const struct kap_delivery *d)
+{
+    for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++)
+        if (p->listed && p->listed_at > d->weight.whole_at)
+            return true;
+    return false;
+}
+
 static int64_t *find_recent(struct kap_delivery *d, int64_t second)
 {
     return &d->weight.recent[(uint64_t)second % KAP_COUNT(d->weight.recent)];
@@ -33,7 +42,7 @@ void weight_tick(struct kap_delivery *d)
 {
     const struct peer *leader = view_leader(d);
     const int64_t second = d->now / KAP_S;
-    if (hears_all(d) || !d->weight.whole_at || d->view.role == OUTSIDE) {
+    if (hears_all(d) || has_new_member(d) || d->view.role == OUTSIDE) {
         d->weight = (struct weight_count){ .shown.is_known = true, .whole_at = d->now, .second = second };
     } else if (leader && leader->contact.status.role == LEADS) {
         d->weight.shown = leader->contact.status.weight;
