@@ -125,6 +125,7 @@ struct request {
     const struct kap_http_request *req;
     struct kap_http_reply *reply;
     struct kap_arena *arena;
+    struct kap_standby_service *standby;
     int64_t digest;
     bool was_sent;
 };
@@ -132,7 +133,17 @@ struct request {
 static bool make_request(void *ctx, struct kap_once_result *ret)
 {
     struct request *r = ctx;
-    kap_http_client_request(r->req, r->reply, r->arena);
+    if (!r->standby || kap_standby_service_clear_request(r->standby, r->req)) {
+        kap_http_client_request(r->req, r->reply, r->arena);
+    } else {
+        const bool is_cancelled = r->req->cancel && *r->req->cancel;
+        *r->reply = (struct kap_http_reply){
+            .body = KAP_STR(""),
+            .error = "this member reaches neither the endpoint nor a majority of the members",
+            .is_unreached = !is_cancelled,
+            .is_cancelled = is_cancelled
+        };
+    }
     r->was_sent = true;
     if (ret) {
         ret->code = r->digest | (r->reply->status & STATUS_MASK);
@@ -154,7 +165,7 @@ static void http_once(void *ctx, const struct kap_request_origin *origin, const 
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct kap_once_result result = { 0 };
-    struct request r = { req, ret, arena, .digest = (int64_t)(kap_str_hash(req->body) >> 17) << 16 };
+    struct request r = { req, ret, arena, s->standby, .digest = (int64_t)(kap_str_hash(req->body) >> 17) << 16 };
     kap_buf_add(&name, origin->name);
     kap_buf_addc(&name, '\0');
     kap_buf_add(&name, req->url);

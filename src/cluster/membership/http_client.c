@@ -130,3 +130,18 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     ret->is_unreached = code != CURLE_OK && !ret->is_cancelled && !may_have_arrived;
     ret->body = kap_arena_str(arena, kap_buf_str(&body));
 }
+
+bool kap_http_client_connect(const struct kap_http_request *req)
+{
+    pthread_once(&once, set_up);
+    CURL *h = curl_easy_init();
+    if (!h)
+        return false;
+    kap_http_url(h, req->url);
+    kap_http_set_up(h, (struct kap_http_tls){ .skip_verify = req->skip_verify });
+    kap_http_limit_silence(h);
+    curl_easy_setopt(h, CURLOPT_CONNECT_ONLY, 1L);
+    const bool is_connected = kap_http_perform(h, req->cancel) == CURLE_OK;
+    curl_easy_cleanup(h);
+    return is_connected;
+}

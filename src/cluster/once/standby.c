@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "base/timeouts.h"
+#include "cluster/membership/http_client.h"
 #include "net/influxdb/queues.h"
 #include "net/influxdb/standby.h"
 
@@ -102,10 +103,10 @@ static bool has_had_network(struct kap_standby_service *s, struct kap_str cluste
 static void review_doubted(struct kap_standby_service *s)
 {
     KAP_AUTO_BUF struct kap_buf cluster = { 0 };
-    if (s->side == KAP_DELIVERY_WEAKER_SIDE || !kap_standby_find_doubted(s->held, &cluster))
+    if (s->side > KAP_DELIVERY_HALF || !kap_standby_find_doubted(s->held, &cluster))
         return;
     const bool has_network = s->side == KAP_DELIVERY_MAJORITY || has_had_network(s, kap_buf_str(&cluster));
-    if (has_network && s->side != KAP_DELIVERY_WEAKER_SIDE) /* The side may have changed during the ping. */
+    if (has_network && s->side <= KAP_DELIVERY_HALF) /* The side may have changed during the ping. */
         kap_standby_trust_doubted(s->held);
 }
 
@@ -242,6 +243,25 @@ void kap_standby_service_members_changed(struct kap_standby_service *s)
 void kap_standby_service_set_side(struct kap_standby_service *s, enum kap_delivery_side side)
 {
     s->side = side;
+}
+
+bool kap_standby_service_clear_request(struct kap_standby_service *s, const struct kap_http_request *req)
+{
+    static _Thread_local struct kap_reach reach; /* A thread makes the requests to one destination. */
+    const struct kap_caution caution = { .for_ns = KAP_HEARD_AGAIN_NS };
+    /* The winner makes the requests of a side that gives way, whose tasks would wait for them before they stop. */
+    for (; !(req->cancel && *req->cancel) && s->side != KAP_DELIVERY_GIVES_WAY; kap_sleep(REPORT_NS)) {
+        if (s->side == KAP_DELIVERY_MAJORITY)
+            return true;
+        if (kap_clock_mono(s->opts.clock) - reach.at_ns >= REPORT_NS) {
+            if (!kap_http_client_connect(req))
+                return false;
+            (void)kap_reach_wait(&reach, &caution, kap_clock_mono(s->opts.clock));
+        }
+        if (reach.at_ns - reach.since_ns >= caution.for_ns && s->side != KAP_DELIVERY_GIVES_WAY)
+            return true;
+    }
+    return false;
 }
 
 void kap_standby_service_retract(struct kap_standby_service *s, struct kap_str task)

@@ -107,8 +107,10 @@ void apart_end(struct kap_delivery *d)
 enum kap_delivery_side kap_delivery_get_side(const struct kap_delivery *d)
 {
     size_t with_us = 1, missed = 0;
-    if (d->view.role == OUTSIDE ? d->input.was_apart : d->view.better_at || d->apart.retracts)
-        return KAP_DELIVERY_WEAKER_SIDE;
+    if (d->view.role == FOLLOWS && d->apart.retracts)
+        return KAP_DELIVERY_GIVES_WAY;
+    if (d->view.role == OUTSIDE ? d->input.was_apart : d->view.better_at != 0)
+        return KAP_DELIVERY_MINORITY;
     for (const struct peer *p = d->peers; p < d->peers + d->npeers && d->view.role != OUTSIDE; p++) {
         const bool is_heard = d->now - p->contact.heard_at < KAP_SILENCE_NS;
         if (!p->listed || !p->contact.process || p->contact.status.leaves || liveness(d, p) == KAP_DOWN)
@@ -118,5 +120,5 @@ enum kap_delivery_side kap_delivery_get_side(const struct kap_delivery *d)
         else
             missed++;
     }
-    return missed > with_us ? KAP_DELIVERY_WEAKER_SIDE : missed == with_us ? KAP_DELIVERY_HALF : KAP_DELIVERY_MAJORITY;
+    return missed > with_us ? KAP_DELIVERY_MINORITY : missed == with_us ? KAP_DELIVERY_HALF : KAP_DELIVERY_MAJORITY;
 }

@@ -317,7 +317,8 @@ struct kap_delivery_lease kap_delivery_lease(const struct kap_delivery *d);
 enum kap_delivery_side {
     KAP_DELIVERY_MAJORITY,
     KAP_DELIVERY_HALF,
-    KAP_DELIVERY_WEAKER_SIDE, /* a minority, or a view that gives way to another */
+    KAP_DELIVERY_MINORITY,
+    KAP_DELIVERY_GIVES_WAY, /* to another view, until its tasks have stopped for the merge */
 };
 enum kap_delivery_side kap_delivery_get_side(const struct kap_delivery *d);
 
