@@ -160,6 +160,10 @@ static enum kap_status add_task(struct kap_batches *b, struct asker *first, int6
     /* The first tick may follow the start at once. A replica that starts a moment later must not leave it out. */
     if (!past.queried_ns && !past.is_restart && llabs(now_ns - run_ns) < KAP_MIN(spread_ns, AHEAD_NS))
         after_ns = run_ns;
+    /* In Kapacitor a task that is enabled for a moment, as for a replay, makes no query. */
+    const int64_t enabled_ns = past.enabled_ns ? past.enabled_ns : run_ns;
+    if (spread_ns && enabled_ns <= now_ns + AHEAD_NS)
+        after_ns = KAP_MAX(after_ns, enabled_ns + spread_ns / 3);
     (void)kap_engine_with_task(b->opt.engine, id, note_first_time, &after_ns, NULL);
     kap_lock(&b->lock);
     const enum kap_status st = batch_start_threads(b, err);

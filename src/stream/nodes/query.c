@@ -192,9 +192,10 @@ static const struct kap_prop props[] = {
                 "unavailable, or the server was down, missed queries are made later: the latest ten, or those of the "
                 "latest minute. All others "
                 "are counted as errors."),
-    KAP_PROP_AT(FLAG, struct kap_query, align, "align", NULL,
-                "Queries at multiples of every, so that the time range ends there. Otherwise a hash of the task's ID "
-                "spreads the queries of tasks, so the first one comes up to five minutes before every has passed."),
+    KAP_PROP_AT(
+        FLAG, struct kap_query, align, "align", NULL,
+        "Queries at multiples of every, so that the time range ends there. Otherwise a hash of the task's ID "
+        "spreads the queries of tasks, so the first one comes up to five minutes early, or a third of every late."),
     KAP_PROP_AT(FLAG, struct kap_query, align_group, "alignGroup", NULL,
                 "Aligns the buckets of GROUP BY time() with the start of the time range, instead of with multiples of "
                 "their length."),
