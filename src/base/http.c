@@ -118,7 +118,8 @@ void kap_http_set_up(CURL *h, struct kap_http_tls tls)
 
 enum {
     UNACKNOWLEDGED_MS = 5000,
-    CONNECT_MS = 12000, /* The resolver needs 10 s to reach its third name server. */
+    RECEIVE_BUFFER_BYTES = 32 << 10, /* Usual ones have at least twice as many. */
+    CONNECT_MS = 12000,              /* The resolver needs 10 s to reach its third name server. */
 };
 
 static int limit_retransmission(void *ctx, curl_socket_t fd, curlsocktype purpose)
@@ -132,6 +133,15 @@ void kap_http_limit_silence(CURL *h)
 {
     curl_easy_setopt(h, CURLOPT_SOCKOPTFUNCTION, limit_retransmission);
     curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
+}
+
+void kap_http_allow_slow_reader(CURL *h, size_t body_bytes)
+{
+    if (body_bytes <= RECEIVE_BUFFER_BYTES)
+        return;
+    curl_easy_setopt(h, CURLOPT_SOCKOPTFUNCTION, NULL);
+    curl_easy_setopt(h, CURLOPT_FRESH_CONNECT, 1L);
+    curl_easy_setopt(h, CURLOPT_FORBID_REUSE, 1L);
 }
 
 /* --- URLs --- */

@@ -28,6 +28,9 @@ void kap_http_set_up(CURL *h, struct kap_http_tls tls);
 /* For requests that another member can make instead. They fail when packets stay unacknowledged for 5 s, also on a reused connection, and
  * when a connection takes 12 s with its name lookup. */
 void kap_http_limit_silence(CURL *h);
+/* Afterwards. The kernel also counts the time for which a server does not read. So a body that may exceed its buffer gets a connection
+ * of its own, with only the second limit. */
+void kap_http_allow_slow_reader(CURL *h, size_t body_bytes);
 /* For requests of a multi handle. After a time-out on a reused connection, no request takes one that has been idle as long. */
 void kap_http_note_result(CURL *h, CURLcode code);
 /* Follows redirects, as Go programs do; a POST remains a POST, with its body. */

@@ -296,7 +296,7 @@ class Replicas(unittest.TestCase):
                     return connection
 
         url = f'http://127.0.0.1:{listener.getsockname()[1]}'
-        leader, follower = self.begin_with_handler(f".details('{'x' * 8000}').post('{url}').timeout({timeout})")
+        leader, follower = self.begin_with_handler(f".details('{'x' * 33000}').post('{url}').timeout({timeout})")
         delayed = accept()
         leader.process.send_signal(signal.SIGSTOP)
         self.assertEqual(level_of(accept()), 'CRITICAL')

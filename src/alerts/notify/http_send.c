@@ -150,6 +150,7 @@ static void set_body(struct kap_http_send *s)
     kap_http_url(s->easy, o->url);
     curl_easy_setopt(s->easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     curl_easy_setopt(s->easy, CURLOPT_OPENSOCKETDATA, s);
+    kap_http_allow_slow_reader(s->easy, o->body.n);
     curl_easy_setopt(s->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)o->body.n);
     curl_easy_setopt(s->easy, CURLOPT_POSTFIELDS, o->body.n ? o->body.p : "");
 }

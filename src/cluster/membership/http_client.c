@@ -111,6 +111,7 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     curl_easy_setopt(h, CURLOPT_USERAGENT, "kapacitord/" KAP_VERSION);
     if (strcmp(req->method, "GET") != 0) {
         curl_easy_setopt(h, CURLOPT_POST, 1L);
+        kap_http_allow_slow_reader(h, req->body.n);
         curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)req->body.n);
         curl_easy_setopt(h, CURLOPT_POSTFIELDS, req->body.n ? req->body.p : "");
         if (strcmp(req->method, "POST") != 0) /* else a 303 could not make a GET of it */

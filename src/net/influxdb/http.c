@@ -147,6 +147,7 @@ void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct ka
         const size_t at = (first + i) % s->nurls;
         kap_influxdb_begin(h, s, s->urls[at], c, a);
         kap_influxdb_watch_connection(h);
+        kap_http_allow_slow_reader(h, c->body.n);
         kap_influxdb_end(h, kap_http_perform(h, c->cancel), a);
         if (!kap_influxdb_worth_repeating(a->status)) {
             atomic_store(&s->url, at);
