@@ -86,7 +86,7 @@ def own_rules():
 def twin_rules():
     """Those with alerts, with a tick of a minute. A backtest knows inhibition only within its rule. The server applies it
     after a wait by its own clock, so the inhibiting alert lasts from beginning to end."""
-    scripts = {name: workload.script(name, '', 60) for name in workload.TASKS if '|alert()' in workload.TASKS[name] or name == 'deadman'}
+    scripts = {name: workload.script(name, text, '', 60) for name, text in workload.TASKS.items() if '|alert()' in text or name == 'deadman'}
     scripts['inhibited'] = scripts['down'].replace("'down'", "'dead'") + '\n' + scripts['inhibited']
     return {f'twin-{name}': re.sub(r"\.post\('.*?'\)", '', script) for name, script in scripts.items()}
 

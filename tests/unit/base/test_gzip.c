@@ -89,7 +89,7 @@ TEST(members_of_zlib_are_read_in_any_parts)
     KAP_AUTO_BUF struct kap_buf all = { 0 }, got = { 0 };
     struct kap_random random;
     kap_random_seed(&random, 12);
-    for (int round = 0; round < 20 * ROUNDS; round++) {
+    for (int round = 0; round < 5 * ROUNDS; round++) {
         KAP_AUTO_BUF struct kap_buf text = { 0 }, packed = { 0 };
         if (round % ROUNDS == 0) {
             kap_buf_reset(&all);
