@@ -238,7 +238,7 @@ static void drop_lane(struct kap_dispatch *d, struct lane *l)
 
 /* --- starting attempts --- */
 
-static void jobs_add(struct jobs *js, struct job *j)
+void dispatch_add_job(struct jobs *js, struct job *j)
 {
     j->next = NULL;
     *js->last = j;
@@ -258,7 +258,9 @@ struct job *dispatch_take(struct jobs *js)
 
 static void start_blocking(struct kap_dispatch *d, struct job *j)
 {
-    jobs_add(&d->blocking, j);
+    if (!dispatch_enter_share(d, j))
+        return;
+    dispatch_add_job(&d->blocking, j);
     const size_t takers = d->idle + d->seeking;
     size_t waiting = 0;
     for (const struct job *w = d->blocking.first; w && waiting <= takers; w = w->next)
@@ -323,7 +325,7 @@ static void start(struct kap_dispatch *d, struct lane *l, struct track *t, struc
     if (h && !h->type->build) {
         start_blocking(d, j);
     } else {
-        jobs_add(&d->http, j);
+        dispatch_add_job(&d->http, j);
         curl_multi_wakeup(d->multi);
     }
 }
@@ -523,7 +525,7 @@ static void set_defaults(struct kap_dispatch_options *o)
     if (!o->blocking_per_handler)
         o->blocking_per_handler = 2;
     if (!o->threads)
-        o->threads = 128;
+        o->threads = 512;
     if (!o->backoff_min_ns)
         o->backoff_min_ns = 250 * KAP_MS;
     if (!o->backoff_max_ns)
@@ -543,6 +545,7 @@ struct kap_dispatch *kap_dispatch_new(const struct kap_dispatch_options *opts)
     pthread_cond_init(&d->work, NULL);
     pthread_cond_init(&d->gone, NULL);
     d->lanes = kap_map_new();
+    d->shares = kap_map_new();
     kap_heap_init(&d->wakes, wake_cmp, wake_moved);
     d->http.last = &d->http.first;
     d->blocking.last = &d->blocking.first;
@@ -585,8 +588,7 @@ void kap_dispatch_free(struct kap_dispatch *d)
     dispatch_drop_transfers(d);
     for (struct job *j; (j = dispatch_take(&d->http));)
         dispatch_drop(j);
-    for (struct job *j; (j = dispatch_take(&d->blocking));)
-        dispatch_drop(j);
+    dispatch_drop_shares(d);
     size_t i = 0;
     void *value;
     while (kap_map_next(d->lanes, &i, NULL, &value))

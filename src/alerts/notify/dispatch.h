@@ -69,7 +69,7 @@ struct kap_dispatch_options {
     /* Limits; 0: the default. */
     unsigned http_per_handler;     /* requests under way at one handler (8) */
     unsigned blocking_per_handler; /* of handlers that do not use HTTP (2) */
-    unsigned threads;              /* of the pool (128) */
+    unsigned threads;              /* of the pool (512); one server gets an eighth */
     int64_t backoff_min_ns;        /* pause after the first failure (250 ms); doubles with each */
     int64_t backoff_max_ns;        /* 15 s */
     int64_t give_up_after_ns;      /* an event that is older is not tried again once an attempt has failed; 0: always */

@@ -109,6 +109,7 @@ struct job { /* one attempt, or several that are made together */
     struct job *next;
     struct lane *lane;
     struct kap_handler *handler;
+    struct share *share; /* of a job for the pool */
     struct kap_http_send *http;
     struct job *next_transfer, *prev_transfer; /* HTTP requests in progress; used by the HTTP thread only */
     int64_t began_ns;                          /* monotonic */
@@ -143,6 +144,7 @@ struct kap_dispatch {
     struct kap_heap wakes;
     uint64_t seq, deliveries;
     struct jobs http, blocking;
+    struct kap_map *shares; /* of the servers that have jobs for the pool */
     unsigned threads, idle;
     unsigned seeking; /* threads of the pool that are about to take a job */
     pthread_t http_thread;
@@ -174,6 +176,7 @@ void dispatch_put_back(struct kap_dispatch *d, struct job *j);
 int dispatch_run_wakes(struct kap_dispatch *d);
 
 /* With the lock held: */
+void dispatch_add_job(struct jobs *js, struct job *j);
 void dispatch_wake_set(struct kap_dispatch *d, struct wake *w, int64_t at_ns);
 void dispatch_wake_clear(struct kap_dispatch *d, struct wake *w);
 void dispatch_make_ready(struct kap_dispatch *d, struct queue *q);
@@ -187,6 +190,13 @@ void dispatch_forget_failure(struct queue *q);
  * during the report; j is freed. `answered`: the endpoint has sent any answer. */
 void dispatch_finish(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                      bool answered);
+
+/* dispatch_shares.c */
+/* False: the job's server has its share of the pool, and the job waits for its turn. */
+bool dispatch_enter_share(struct kap_dispatch *d, struct job *j);
+/* Queues the next job of that server for the calling thread. */
+void dispatch_leave_share(struct kap_dispatch *d, const struct job *j);
+void dispatch_drop_shares(struct kap_dispatch *d); /* with their jobs, after the threads have ended */
 
 /* dispatch_run.c */
 void *dispatch_pool(void *d); /* a thread of the pool */

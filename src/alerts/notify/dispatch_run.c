@@ -156,6 +156,7 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
     blame_end(&blame);
     kap_lock(&d->lock);
     d->seeking++;
+    dispatch_leave_share(d, j);
     if (j->held && !j->left_ns)
         dispatch_put_back(d, j);
     else

@@ -6,6 +6,7 @@ sources += files(
     'dispatch.c',
     'dispatch_retry.c',
     'dispatch_run.c',
+    'dispatch_shares.c',
     'dispatch_show.c',
     'event_template.c',
     'failing.c',

@@ -201,6 +201,28 @@ static bool wait_for(_Atomic int *v, int n)
     return *v >= n;
 }
 
+/* They are more than the pool has threads. */
+TEST(handlers_of_a_server_that_hangs_leave_threads_to_others)
+{
+    struct rig r;
+    rig_open(&r, 20 * KAP_MS);
+    is_stuck = true;
+    for (int i = 0; i < 600; i++) {
+        KAP_AUTO_FREE char *id = kap_asprintf("h%d", i);
+        define(&r, id, "block", 0, 1);
+        send_one(&r, id, "a", 1);
+    }
+    define(&r, "other", "many", 0, 0);
+    send_one(&r, "other", "a", 1);
+    const bool has_passed = wait_for(&r.sent, 1);
+    is_stuck = false;
+    assert_true(has_passed);
+    assert_true(wait_for(&r.sent, 601));
+    rig_close(&r);
+    blocked = calls = 0;
+    taken[0] = '\0';
+}
+
 TEST(sends)
 {
     struct rig r;
