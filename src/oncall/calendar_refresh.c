@@ -6,10 +6,12 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 #include "config/http_client.h"
 
 #define READ_EVERY_NS (10 * KAP_MINUTE)
+#define RETRY_NS (10 * KAP_S) /* after the first failure; it doubles with each */
 #define BEFORE_NS (7 * 24 * KAP_HOUR)
 #define AHEAD_NS (92 * 24 * KAP_HOUR)
 enum { TIMEOUT_MS = 30000, REQUESTS = 64, IDLE_MS = 60000 };
@@ -19,7 +21,8 @@ struct source { /* the calendar of one schedule, as the thread knows it */
     struct kap_str schedule, address, zone, user_agent;
     uint64_t addressed, defined; /* as in struct plan */
     bool wants_copy;
-    int64_t due_ns; /* monotonic clock */
+    int64_t due_ns;   /* monotonic clock */
+    int64_t pause_ns; /* after the latest failure; 0: the calendar was read */
     struct kap_input_request request;
     struct kap_buf body;
     char why[CURL_ERROR_SIZE];
@@ -86,6 +89,12 @@ static void take_problem(const struct calendars *c, const struct source *s, cons
         p->problem = problem ? kap_strdup(problem) : NULL;
     }
     kap_unlock(&c->o->lock);
+    if (p && problem)
+        kap_problem_raise(KAP_PROBLEM_CALENDAR_FAILS, s->schedule,
+                          "the calendar of schedule %.*s cannot be read, and %s: %s", KAP_STR_ARG(s->schedule),
+                          has_copy ? "its last copy is used" : "it has no copy", problem);
+    else
+        kap_problem_end(KAP_PROBLEM_CALENDAR_FAILS, s->schedule);
     if (is_new)
         kap_log(KAP_LOG_ERROR, "oncall",
                 has_copy ? "cannot read a calendar: its last copy is used" : "cannot read a calendar: it has no copy",
@@ -107,6 +116,8 @@ static void use_failure(const struct calendars *c, struct source *s, const char 
 {
     use_copy(c, s);
     take_problem(c, s, why);
+    s->pause_ns = s->pause_ns ? KAP_MIN(2 * s->pause_ns, READ_EVERY_NS) : RETRY_NS;
+    s->due_ns = kap_clock_mono(c->o->opts.clock) + s->pause_ns;
 }
 
 static void use_text(const struct calendars *c, struct source *s, struct kap_str text)
@@ -122,6 +133,7 @@ static void use_text(const struct calendars *c, struct source *s, struct kap_str
                 kap_kv_s("err", err.msg));
     take_calendar(c, s, calendar);
     take_problem(c, s, NULL);
+    s->pause_ns = 0;
 }
 
 /* --- requests --- */
@@ -213,15 +225,16 @@ static int begin_due(struct calendars *c)
     void *v;
     for (size_t i = 0; !atomic_load(&c->ends) && kap_map_next(c->sources, &i, NULL, &v);) {
         struct source *s = v;
-        if (s->due_ns > now_ns) {
-            wait_ms = KAP_MIN(wait_ms, (s->due_ns - now_ns) / KAP_MS + 1);
-        } else if (!oncall_is_url(s->address)) {
+        const bool is_due = s->due_ns <= now_ns;
+        if (is_due && !oncall_is_url(s->address)) {
             s->due_ns = now_ns + READ_EVERY_NS;
             read_file(c, s);
-        } else if (!s->request.easy && c->requests < REQUESTS) {
+        } else if (is_due && !s->request.easy && c->requests < REQUESTS) {
             s->due_ns = now_ns + READ_EVERY_NS;
             begin_request(c, s);
         }
+        if (s->due_ns > now_ns)
+            wait_ms = KAP_MIN(wait_ms, (s->due_ns - now_ns) / KAP_MS + 1);
     }
     return (int)wait_ms;
 }
@@ -269,8 +282,10 @@ static void follow_schedules(struct calendars *c)
     for (size_t i = 0; kap_map_next(before, &i, NULL, &v);) {
         struct source *old = v;
         const struct source *s = kap_map_get(c->sources, old->schedule);
-        if (!s || s->addressed != old->addressed)
+        if (!s || s->addressed != old->addressed) {
             kap_calendar_copy_remove(c->o->opts.data_dir, old->schedule);
+            kap_problem_end(KAP_PROBLEM_CALENDAR_FAILS, old->schedule);
+        }
         free_source(c, old);
     }
     kap_map_free(before);

@@ -401,6 +401,15 @@ def page_an_unknown_schedule(scene):
     scene.first.write('m v=0')
 
 
+@case('CalendarFails')
+def refuse_a_calendar(scene):
+    scene.start()
+    scene.first.post('/oncall/schedules', {'id': 'db', 'calendar': open_peer(scene, 503).url + 'secret.ics'})
+    yield {'schedule': 'db'}
+    assert 'secret' not in str(scene.list_problems('CalendarFails'))
+    scene.first.request('DELETE', '/kapacitor/v1/oncall/schedules/db')
+
+
 @case('NotMonitored', is_quick=True)
 def define_no_handler(scene):
     scene.first.start()
