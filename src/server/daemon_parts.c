@@ -6,6 +6,8 @@
  * running loop. */
 #include "server/daemon_impl.h"
 
+#include "alerts/handlers/mqtt_clients.h"
+
 void kap_daemon_begin(struct kap_daemon *d, enum kap_part part)
 {
     size_t kept = 0;
@@ -117,7 +119,10 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_ORDER: kap_order_free(d->order); break;
     case KAP_PART_ONCE: kap_once_service_free(d->once); break;
     case KAP_PART_STANDBY: kap_standby_service_free(d->services.standby); break;
-    case KAP_PART_ALERTS: kap_alerts_free(d->alerts); break;
+    case KAP_PART_ALERTS:
+        kap_alerts_free(d->alerts);
+        kap_mqtt_close_clients();
+        break;
     case KAP_PART_OVERRIDES: kap_overrides_free(d->overrides); break;
     case KAP_PART_PEERS: kap_peers_free(d->peers); break;
     case KAP_PART_CLUSTER: kap_cluster_free(d->cluster); break;

@@ -34,7 +34,7 @@ static enum kap_status wait_for(const struct kap_channel *c, short events, struc
     if (left_ms <= 0)
         return kap_fail(err, KAP_ETIMEOUT, "no response in time");
     if (is_cancelled(c))
-        return kap_fail(err, KAP_EIO, CANCELLED);
+        return kap_fail(err, KAP_ESTATE, CANCELLED);
     (void)poll(&p, 1, (int)KAP_MIN(left_ms, CANCEL_CHECK_MS)); /* the next call says what is wrong */
     return KAP_OK;
 }
@@ -143,6 +143,11 @@ enum kap_status kap_channel_open(const struct kap_channel_options *o, struct kap
 void kap_channel_commit(struct kap_channel *c)
 {
     c->cancel = NULL;
+}
+
+void kap_channel_renew_limit(struct kap_channel *c, int64_t timeout_ns)
+{
+    c->until_ns = kap_clock_mono(&kap_clock_system) + timeout_ns;
 }
 
 int kap_channel_socket(const struct kap_channel *c)

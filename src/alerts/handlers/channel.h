@@ -28,6 +28,8 @@ enum kap_status kap_channel_write(struct kap_channel *c, struct kap_str data, st
 enum kap_status kap_channel_read(struct kap_channel *c, void *to, size_t n, struct kap_error *err);
 /* From here on only the time limit ends a wait. A message that is cancelled after it has left would be sent twice. */
 void kap_channel_commit(struct kap_channel *c);
+/* Begins a new time limit, for the next exchange on a connection that is kept. */
+void kap_channel_renew_limit(struct kap_channel *c, int64_t timeout_ns);
 int kap_channel_socket(const struct kap_channel *c);
 
 #endif

@@ -1,13 +1,11 @@
 #include "alerts/notify/spec.h"
 #include "base/address.h"
 #include "base/duration.h"
-#include "base/lock.h"
-#include "base/map.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "base/text.h"
 #include "alerts/handlers/handlers.h"
-#include "alerts/handlers/mqtt_session.h"
+#include "alerts/handlers/mqtt_clients.h"
 #include "alerts/handlers/util.h"
 #include "base/url.h"
 
@@ -65,8 +63,7 @@ static const struct kap_prop config_props[] = {
     KAP_CONFIG(
         STRING, url, "url",
         "URL: tcp://host:1883, ssl://host:8883, ws://host/path or wss://host/path. A login in it is percent-encoded."),
-    KAP_CONFIG(STRING, client_id, "client-id",
-               "Client ID. Default: a random one. In a cluster each member appends a suffix."),
+    KAP_CONFIG(STRING, client_id, "client-id", "Client ID. Default: the name. All members use the same one."),
     KAP_CONFIG(STRING, username, "username", "User name."),
     KAP_SECRET(password, "password", "Password."),
     KAP_CONFIG_TLS,
@@ -94,7 +91,7 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
     return kap_templates_check(o, props, err);
 }
 
-/* --- one message, one connection --- */
+/* --- sending --- */
 
 struct address {
     const char *host_port;
@@ -161,39 +158,6 @@ static struct kap_str topic_of(struct kap_str rendered, struct kap_arena *arena)
     return kap_arena_str(arena, kap_buf_str(&topic));
 }
 
-/* Brokers close the connection of a client when another one uses its ID: clients with the same ID take turns. */
-static struct kap_map *turns; /* client ID: kap_mutex, kept */
-static kap_mutex turns_lock = KAP_MUTEX("handlers/mqtt:turns");
-
-/* NULL: without an ID each connection has a random one. */
-static kap_mutex *turn_of(const struct config *c)
-{
-    if (c->client_id.n == 0)
-        return NULL;
-    kap_lock(&turns_lock);
-    if (!turns)
-        turns = kap_map_new();
-    kap_mutex *turn = kap_map_get(turns, c->client_id);
-    if (!turn) {
-        turn = KAP_NEW(kap_mutex);
-        kap_mutex_init(turn, "handlers/mqtt:turn");
-        kap_map_put(turns, c->client_id, turn);
-    }
-    kap_unlock(&turns_lock);
-    return turn;
-}
-
-/* "kapacitor-1f0e92ab": members of a cluster have the same configuration, and one ID would have them end each other's
- * connections. */
-static const char *client_id(const struct config *c, const struct kap_handler_env *env, struct kap_arena *arena)
-{
-    enum { PART = 8 };
-    if (c->client_id.n == 0 || !env->has_peers)
-        return c->client_id.n ? c->client_id.p : NULL;
-    return kap_arena_printf(arena, "%.*s-%.*s", KAP_STR_ARG(c->client_id), (int)KAP_MIN(env->server_id.n, (size_t)PART),
-                            env->server_id.p);
-}
-
 static struct kap_mqtt_broker broker_of(const struct config *c, const struct address *a,
                                         const struct kap_handler_env *env)
 {
@@ -208,7 +172,11 @@ static struct kap_mqtt_broker broker_of(const struct config *c, const struct add
         .timeout_ns = TIMEOUT_NS,
         .cancel = env->ends,
     };
-    return (struct kap_mqtt_broker){ channel, a->path };
+    return (struct kap_mqtt_broker){ .channel = channel,
+                                     .path = a->path,
+                                     .client_id = kap_or(c->client_id, c->name).p,
+                                     .username = c->username.n ? c->username.p : a->username,
+                                     .password = c->username.n ? c->password.p : a->password };
 }
 
 static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
@@ -227,20 +195,10 @@ static enum kap_verdict send(const void *options, const struct kap_handler_env *
         return KAP_GIVE_UP;
     kap_say(env, ev->message);
     const struct kap_mqtt_broker broker = broker_of(c, &address, env);
-    const struct kap_mqtt_message msg = { .client_id = client_id(c, env, arena),
-                                          .username = c->username.n ? c->username.p : address.username,
-                                          .password = c->username.n ? c->password.p : address.password,
-                                          .topic = topic_of(topic, arena),
-                                          .text = ev->message,
-                                          .qos = (int)o->qos,
-                                          .retained = o->retained };
-    kap_mutex *turn = turn_of(c);
-    if (turn)
-        kap_lock(turn);
-    const enum kap_verdict verdict = kap_mqtt_send(&broker, &msg, env, err);
-    if (turn)
-        kap_unlock(turn);
-    return verdict;
+    const struct kap_mqtt_message msg = {
+        .topic = topic_of(topic, arena), .text = ev->message, .qos = (int)o->qos, .retained = o->retained
+    };
+    return kap_mqtt_send(&broker, &msg, env, err);
 }
 
 static const struct kap_handler_test tests[] = {

@@ -1,27 +1,26 @@
 #include "alerts/handlers/mqtt_session.h"
 
 #include "base/buf.h"
+#include "base/clock.h"
+#include "base/duration.h"
 #include "base/mem.h"
-#include "base/random.h"
 #include "alerts/handlers/net.h"
-#include "alerts/handlers/websocket.h"
 
-#include <stdio.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+#define PING_NS (3 * KAP_S)
 
 /* http://docs.oasis-open.org/mqtt/mqtt/v3.1.1: types of packets, with the flags that they must have */
 enum { CONNECT = 0x10, CONNACK = 0x20, PUBLISH = 0x30, PUBACK = 0x40, PUBREC = 0x50, PUBREL = 0x62, PUBCOMP = 0x70 };
-enum { DISCONNECT = 0xE0, TYPE = 0xF0 };
-enum { KEEP_ALIVE_S = 30, PACKET_ID = 1, ANSWER_MAX = 1024 };
+enum { PINGREQ = 0xC0, PINGRESP = 0xD0, DISCONNECT = 0xE0, TYPE = 0xF0 };
+enum { USUAL_ANSWER_MS = 250, ANSWER_MAX = 1024 };
 enum { TEXT_MAX = 65535, PACKET_MAX = (1 << 28) - 1 };
 
-struct session {
-    struct kap_channel *channel;
-    struct kap_websocket *websocket; /* NULL: packets are sent as they are */
-};
-
-static enum kap_status receive(struct session *s, void *to, size_t n, struct kap_error *err)
+static enum kap_status receive(struct kap_mqtt_session *s, void *to, size_t n, struct kap_error *err)
 {
-    return s->websocket ? kap_websocket_read(s->websocket, to, n, err) : kap_channel_read(s->channel, to, n, err);
+    return s->websocket.channel ? kap_websocket_read(&s->websocket, to, n, err)
+                                : kap_channel_read(s->channel, to, n, err);
 }
 
 static void add_text(struct kap_buf *b, struct kap_str s)
@@ -31,7 +30,7 @@ static void add_text(struct kap_buf *b, struct kap_str s)
     kap_buf_add(b, s);
 }
 
-static enum kap_status send_packet(struct session *s, int head, struct kap_str body, struct kap_error *err)
+static enum kap_status send_packet(struct kap_mqtt_session *s, int head, struct kap_str body, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf packet = { 0 };
     size_t n = body.n;
@@ -41,12 +40,12 @@ static enum kap_status send_packet(struct session *s, int head, struct kap_str b
         n >>= 7;
     } while (n);
     kap_buf_add(&packet, body);
-    return s->websocket ? kap_websocket_send(s->websocket, kap_buf_str(&packet), err)
-                        : kap_channel_write(s->channel, kap_buf_str(&packet), err);
+    return s->websocket.channel ? kap_websocket_send(&s->websocket, kap_buf_str(&packet), err)
+                                : kap_channel_write(s->channel, kap_buf_str(&packet), err);
 }
 
 /* The answer to what was sent: its two bytes. */
-static enum kap_status wait_for(struct session *s, int type, unsigned char ret[2], struct kap_error *err)
+static enum kap_status wait_for(struct kap_mqtt_session *s, int type, unsigned char ret[2], struct kap_error *err)
 {
     unsigned char head = 0, part, body[ANSWER_MAX] = { 0 };
     while ((head & TYPE) != type) {
@@ -58,36 +57,35 @@ static enum kap_status wait_for(struct session *s, int type, unsigned char ret[2
             n |= (size_t)(part & 127) << shift;
             shift += 7;
         } while (part & 128 && shift < 28);
-        if (n > sizeof body || ((head & TYPE) == type && n < 2))
+        if (n > sizeof body || ((head & TYPE) == type && type != PINGRESP && n < 2))
             return kap_fail(err, KAP_EIO, "the broker does not support MQTT 3.1.1");
         KAP_TRY(receive(s, body, n, err));
     }
     memcpy(ret, body, 2);
+    s->heard_ns = kap_clock_mono(&kap_clock_system);
     return KAP_OK;
 }
 
-static enum kap_status log_in(struct session *s, const struct kap_mqtt_message *m, struct kap_error *err)
+static enum kap_status log_in(struct kap_mqtt_session *s, const struct kap_mqtt_broker *broker, struct kap_error *err)
 {
     enum { CLEAN = 0x02, HAS_PASSWORD = 0x40, HAS_USERNAME = 0x80, LEVEL = 4 };
     static const char *const refusals[] = { "it does not support MQTT 3.1.1", "it does not take the client ID",
                                             "it is not available", "wrong username or password", "not authorized" };
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     unsigned char answer[2];
-    uint64_t random;
-    char id[24];
-    kap_random_system(&random, sizeof random);
-    snprintf(id, sizeof id, "kap%016llx", (unsigned long long)random);
+    if (s->websocket.channel)
+        KAP_TRY(kap_websocket_begin(&s->websocket, broker->channel.address, broker->path, "mqtt", err));
     add_text(&body, KAP_STR("MQTT"));
     kap_buf_addc(&body, LEVEL);
-    kap_buf_addc(&body,
-                 (char)(CLEAN | (m->username ? HAS_USERNAME : 0) | (m->username && m->password ? HAS_PASSWORD : 0)));
+    kap_buf_addc(&body, (char)(CLEAN | (broker->username ? HAS_USERNAME : 0) |
+                               (broker->username && broker->password ? HAS_PASSWORD : 0)));
     kap_buf_addc(&body, 0);
-    kap_buf_addc(&body, KEEP_ALIVE_S);
-    add_text(&body, kap_str(m->client_id ? m->client_id : id));
-    if (m->username)
-        add_text(&body, kap_str(m->username));
-    if (m->username && m->password)
-        add_text(&body, kap_str(m->password));
+    kap_buf_addc(&body, KAP_MQTT_KEEP_ALIVE_S);
+    add_text(&body, kap_str(broker->client_id));
+    if (broker->username)
+        add_text(&body, kap_str(broker->username));
+    if (broker->username && broker->password)
+        add_text(&body, kap_str(broker->password));
     KAP_TRY(send_packet(s, CONNECT, kap_buf_str(&body), err));
     KAP_TRY(wait_for(s, CONNACK, answer, err));
     if (answer[1] == 0)
@@ -96,9 +94,18 @@ static enum kap_status log_in(struct session *s, const struct kap_mqtt_message *
                     answer[1] <= KAP_COUNT(refusals) ? refusals[answer[1] - 1] : "no reason is known");
 }
 
-static enum kap_status publish(struct session *s, const struct kap_mqtt_message *m, struct kap_error *err)
+/* The end of the connection counts as input. */
+static bool has_input(const struct kap_mqtt_session *s, int wait_ms)
 {
-    const char id[2] = { 0, PACKET_ID };
+    return poll(&(struct pollfd){ .fd = kap_channel_socket(s->channel), .events = POLLIN }, 1, wait_ms) > 0;
+}
+
+static enum kap_status publish(struct kap_mqtt_session *s, const struct kap_mqtt_message *m,
+                               const struct kap_handler_env *env, struct kap_error *err)
+{
+    static const int confirmations[] = { PINGRESP, PUBACK, PUBREC };
+    s->packet_id = s->packet_id % UINT16_MAX + 1;
+    const char id[2] = { (char)(s->packet_id >> 8), (char)s->packet_id };
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     unsigned char answer[2];
     add_text(&body, m->topic);
@@ -106,17 +113,18 @@ static enum kap_status publish(struct session *s, const struct kap_mqtt_message 
         kap_buf_addn(&body, id, sizeof id);
     kap_buf_add(&body, m->text);
     KAP_TRY(send_packet(s, PUBLISH | m->qos << 1 | m->retained, kap_buf_str(&body), err));
-    if (m->qos == 0)
-        return KAP_OK;
-    KAP_TRY(wait_for(s, m->qos == 1 ? PUBACK : PUBREC, answer, err));
-    if (m->qos == 1)
+    if (m->qos == 0) /* It has no confirmation of its own, but a broker reads packets in order. */
+        KAP_TRY(send_packet(s, PINGREQ, KAP_STR(""), err));
+    if (!has_input(s, USUAL_ANSWER_MS) && !kap_tcp_taken(kap_channel_socket(s->channel), env, s->timeout_ns))
+        return kap_fail(err, has_input(s, 0) ? KAP_EIO : KAP_ETIMEOUT, "the broker has not taken the message");
+    KAP_TRY(wait_for(s, confirmations[m->qos], answer, err));
+    if (m->qos < 2)
         return KAP_OK;
     KAP_TRY(send_packet(s, PUBREL, kap_strn(id, sizeof id), err));
     return wait_for(s, PUBCOMP, answer, err);
 }
 
-/* Why no broker accepts the message; NULL: it fits into packets. */
-static const char *flaw_of(const struct kap_mqtt_message *m)
+const char *kap_mqtt_find_flaw(const struct kap_mqtt_broker *broker, const struct kap_mqtt_message *m)
 {
     if (m->topic.n == 0)
         return "the topic is empty";
@@ -124,47 +132,56 @@ static const char *flaw_of(const struct kap_mqtt_message *m)
         return "the topic is longer than 65535 bytes";
     if (m->text.n > PACKET_MAX - m->topic.n - 4)
         return "the message is larger than 256 MiB";
-    if (kap_str(m->client_id).n > TEXT_MAX || kap_str(m->username).n > TEXT_MAX || kap_str(m->password).n > TEXT_MAX)
+    if (kap_str(broker->client_id).n > TEXT_MAX || kap_str(broker->username).n > TEXT_MAX ||
+        kap_str(broker->password).n > TEXT_MAX)
         return "the client ID, user name or password is longer than 65535 bytes";
     return NULL;
 }
 
-static enum kap_status deliver(struct session *s, const struct kap_mqtt_broker *broker,
-                               const struct kap_mqtt_message *m, const struct kap_handler_env *env,
-                               struct kap_error *err)
+/* A reset discards what TCP has not delivered, which could otherwise arrive after later messages. */
+static enum kap_status reset_on_failure(struct kap_mqtt_session *s, enum kap_status status)
 {
-    if (s->websocket)
-        KAP_TRY(kap_websocket_begin(s->websocket, broker->channel.address, broker->path, "mqtt", err));
-    KAP_TRY(log_in(s, m, err));
-    if (!kap_may_leave(env))
-        return kap_fail(err, KAP_ESTATE, "another member may deliver the message");
+    const struct linger none = { .l_onoff = 1 };
+    if (status != KAP_OK) {
+        setsockopt(kap_channel_socket(s->channel), SOL_SOCKET, SO_LINGER, &none, sizeof none);
+        kap_channel_close(KAP_STEAL(s->channel));
+    }
+    return status;
+}
+
+enum kap_status kap_mqtt_open_session(struct kap_mqtt_session *s, const struct kap_mqtt_broker *broker,
+                                      struct kap_error *err)
+{
+    *s = (struct kap_mqtt_session){ .timeout_ns = broker->channel.timeout_ns };
+    KAP_TRY(kap_channel_open(&broker->channel, &s->channel, err));
+    s->websocket.channel = broker->channel.is_http ? s->channel : NULL;
+    KAP_TRY(reset_on_failure(s, log_in(s, broker, err)));
     kap_channel_commit(s->channel);
-    KAP_TRY(publish(s, m, err));
-    /* With QoS 0 only TCP confirms the message. A broker may reset the connection after DISCONNECT, so that comes last. */
-    if (m->qos == 0 && !kap_tcp_taken(kap_channel_socket(s->channel), env, broker->channel.timeout_ns))
-        return kap_fail(err, KAP_EIO, "the broker has not taken the message");
-    (void)send_packet(s, DISCONNECT, KAP_STR(""), NULL);
     return KAP_OK;
 }
 
-enum kap_verdict kap_mqtt_send(const struct kap_mqtt_broker *broker, const struct kap_mqtt_message *m,
-                               const struct kap_handler_env *env, struct kap_error *err)
+void kap_mqtt_check_session(struct kap_mqtt_session *s, int64_t trust_ns)
 {
-    const char *flaw = flaw_of(m);
-    if (flaw) {
-        kap_fail(err, KAP_EINVAL, "mqtt: %s", flaw);
-        return KAP_GIVE_UP;
-    }
-    struct kap_channel *channel = NULL;
-    enum kap_status st = kap_channel_open(&broker->channel, &channel, err);
-    if (st == KAP_OK) {
-        struct kap_websocket websocket = { .channel = channel };
-        struct session s = { channel, broker->channel.is_http ? &websocket : NULL };
-        st = deliver(&s, broker, m, env, err);
-    }
-    kap_channel_close(channel);
-    if (st == KAP_OK)
-        return KAP_SENT;
-    kap_wrap(err, "mqtt: %s", broker->channel.address);
-    return KAP_RETRY;
+    unsigned char answer[2];
+    if (!s->channel || (kap_clock_mono(&kap_clock_system) - s->heard_ns < trust_ns && !has_input(s, 0)))
+        return;
+    kap_channel_renew_limit(s->channel, PING_NS);
+    const enum kap_status sent = send_packet(s, PINGREQ, KAP_STR(""), NULL);
+    (void)reset_on_failure(s, sent == KAP_OK ? wait_for(s, PINGRESP, answer, NULL) : sent);
+}
+
+enum kap_status kap_mqtt_publish_message(struct kap_mqtt_session *s, const struct kap_mqtt_message *m,
+                                         const struct kap_handler_env *env, struct kap_error *err)
+{
+    kap_channel_renew_limit(s->channel, s->timeout_ns);
+    return reset_on_failure(s, publish(s, m, env, err));
+}
+
+void kap_mqtt_close_session(struct kap_mqtt_session *s)
+{
+    if (!s->channel)
+        return;
+    kap_channel_renew_limit(s->channel, 0);
+    (void)send_packet(s, DISCONNECT, KAP_STR(""), NULL);
+    kap_channel_close(KAP_STEAL(s->channel));
 }

@@ -1,5 +1,6 @@
 #include "alerts/handlers/net.h"
 
+#include "alerts/handlers/lookup.h"
 #include "base/address.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -8,7 +9,7 @@
 
 #include <errno.h>
 #include <linux/sockios.h>
-#include <netdb.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -76,15 +77,23 @@ static int send_all(int fd, struct kap_str data, int64_t until_ns)
     return 0;
 }
 
+static bool is_closed(int fd)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof info;
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_state == TCP_CLOSE;
+}
+
 bool kap_tcp_taken(int fd, const struct kap_handler_env *env, int64_t timeout_ns)
 {
     const struct linger none = { .l_onoff = 1 };
     const int64_t began_ns = mono_ns();
     int unsent = 0;
     useconds_t pause_us = 50;
-    while (ioctl(fd, SIOCOUTQ, &unsent) == 0 && unsent > 0) {
+    for (bool was_closed = false; ioctl(fd, SIOCOUTQ, &unsent) == 0 && unsent > 0; was_closed = is_closed(fd)) {
         const int64_t waited_ns = mono_ns() - began_ns;
-        if (waited_ns > timeout_ns || kap_stop_is_overdue() || (waited_ns > KAP_S && !kap_may_leave(env))) {
+        if (was_closed || waited_ns > timeout_ns || kap_stop_is_overdue() ||
+            (waited_ns > KAP_S && !kap_may_leave(env))) {
             setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof none);
             return false;
         }
@@ -120,15 +129,16 @@ enum kap_status kap_tcp_ask(const struct kap_tcp_call *call, struct kap_buf *ans
     KAP_AUTO_FREE char *host = to.name.n ? kap_strndup(to.name.p, to.name.n) : kap_strdup("localhost");
     KAP_AUTO_FREE char *port = kap_strndup(to.port.p, to.port.n);
     const int64_t until_ns = mono_ns() + call->timeout_ns;
-    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
+    const struct kap_lookup lookup = { host, port, AF_UNSPEC, call->timeout_ns, call->env->ends };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct addrinfo *all;
-    const int rc = getaddrinfo(host, port, &hints, &all);
-    if (rc != 0)
-        return kap_fail(err, KAP_EIO, "dial tcp: lookup %s: %s", host, gai_strerror(rc));
+    if (kap_look_up_host(&lookup, arena, &all, err) != KAP_OK) {
+        kap_wrap(err, "dial tcp");
+        return KAP_EIO;
+    }
     int error = 0, fd = -1;
     for (const struct addrinfo *a = all; a && fd < 0; a = a->ai_next)
         fd = connect_one(a, until_ns, call->env, &error);
-    freeaddrinfo(all);
     if (fd < 0)
         return kap_fail(err, KAP_EIO, "dial tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error));
     error = kap_may_leave(call->env) ? send_all(fd, call->data, until_ns) : ECANCELED;
@@ -137,7 +147,7 @@ enum kap_status kap_tcp_ask(const struct kap_tcp_call *call, struct kap_buf *ans
     if (error == 0)
         error = end_sending(fd);
     if (error == 0 && !kap_tcp_taken(fd, call->env, until_ns - mono_ns()))
-        error = ETIMEDOUT;
+        error = is_closed(fd) ? ECONNRESET : ETIMEDOUT;
     close(fd);
     return error ? kap_fail(err, KAP_EIO, "tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error)) : KAP_OK;
 }

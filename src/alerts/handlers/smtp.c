@@ -4,14 +4,13 @@
 #include "base/duration.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/lookup.h"
 #include "alerts/handlers/mail.h"
 #include "alerts/handlers/smtp_session.h"
 #include "alerts/handlers/util.h"
 #include "base/percent.h"
 
 #include <arpa/inet.h>
-#include <netdb.h>
-#include <unistd.h>
 
 #define EXCHANGE_SCOPE "https://outlook.office365.com/.default"
 
@@ -159,30 +158,13 @@ static enum kap_status recipients(const struct options *o, const struct config *
     return KAP_OK;
 }
 
-/* The full name of this machine; NULL: it has none. */
-static const char *full_name(struct kap_arena *arena)
-{
-    char name[256] = "";
-    gethostname(name, sizeof name - 1);
-    if (strchr(name, '.'))
-        return kap_arena_strdup(arena, name);
-    const struct addrinfo hints = { .ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM };
-    struct addrinfo *found = NULL;
-    const char *full = NULL;
-    if (getaddrinfo(name, NULL, &hints, &found) == 0 && found->ai_canonname && strchr(found->ai_canonname, '.'))
-        full = kap_arena_strdup(arena, found->ai_canonname);
-    if (found)
-        freeaddrinfo(found);
-    return full;
-}
-
 /* What EHLO says: a full host name, or an address in brackets (RFC 5321, 4.1.3 and 4.1.4). */
 static const char *own_name(struct kap_str hostname, struct kap_arena *arena)
 {
     unsigned char address[sizeof(struct in6_addr)];
     hostname = kap_address_split_optional(hostname).name;
     const bool is_full = hostname.n && (memchr(hostname.p, '.', hostname.n) || memchr(hostname.p, ':', hostname.n));
-    const char *name = is_full ? kap_arena_str(arena, hostname).p : full_name(arena);
+    const char *name = is_full ? kap_arena_str(arena, hostname).p : kap_look_up_own_name(arena);
     if (!name)
         name = "127.0.0.1";
     if (inet_pton(AF_INET, name, address) == 1)

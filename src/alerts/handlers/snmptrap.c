@@ -2,9 +2,12 @@
 #include "alerts/handlers/snmpv3.h"
 
 #include "alerts/notify/spec.h"
+#include "base/address.h"
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/lock.h"
 #include "alerts/handlers/handlers.h"
+#include "alerts/handlers/lookup.h"
 #include "alerts/handlers/util.h"
 
 #include <math.h>
@@ -328,19 +331,41 @@ static enum kap_verdict transmit(const struct options *o, const struct config *c
     return sent ? KAP_SENT : KAP_RETRY;
 }
 
+/* Replaces a host name by its address, as the library would wait for the resolver without a limit, and under the lock. */
+static enum kap_status resolve_receiver(struct kap_str *addr, const struct kap_handler_env *env,
+                                        struct kap_arena *arena, struct kap_error *err)
+{
+    const struct kap_address to = kap_address_split(*addr);
+    const char *host = kap_cstr(arena, to.name);
+    if (!host[strspn(host, "0123456789")]) /* only a port */
+        return KAP_OK;
+    const struct kap_lookup lookup = { host, NULL, *addr->p == '[' ? AF_INET6 : AF_INET, 10 * KAP_S, env->ends };
+    struct addrinfo *found;
+    char number[NI_MAXHOST];
+    KAP_TRY(kap_look_up_host(&lookup, arena, &found, err));
+    if (getnameinfo(found->ai_addr, found->ai_addrlen, number, sizeof number, NULL, 0, NI_NUMERICHOST) == 0)
+        *addr = kap_str(kap_arena_printf(arena, KAP_HOST_FORMAT "%.*s", KAP_HOST_ARG(kap_str(number)),
+                                         (int)(addr->n - to.host.n), addr->p + to.host.n));
+    return KAP_OK;
+}
+
 static enum kap_verdict send_trap(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                   struct kap_error *err)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     static kap_mutex lock = KAP_MUTEX("handlers/snmptrap");
-    const struct config *c = env->config;
+    struct config c = *(const struct config *)env->config;
     pthread_once(&once, start_library);
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    if (resolve_receiver(&c.addr, env, arena, err) != KAP_OK) {
+        kap_wrap(err, "snmptrap");
+        return KAP_RETRY;
+    }
     kap_lock(&lock); /* request IDs and the like are the library's globals */
     netsnmp_pdu *pdu = snmp_pdu_create(SNMP_MSG_TRAP2);
     enum kap_verdict verdict = KAP_GIVE_UP;
     if (fill(pdu, options, env, ev, arena, err) == KAP_OK)
-        verdict = transmit(options, c, env, pdu, arena, err);
+        verdict = transmit(options, &c, env, pdu, arena, err);
     else
         snmp_free_pdu(pdu);
     kap_unlock(&lock);

@@ -143,7 +143,6 @@ static void handler_env(void *ctx, const struct kap_handler_type *type, struct k
     *ret = (struct kap_handler_env){ .hostname = a->opts.hostname,
                                      .server_id = kap_str(a->opts.identity->server_id),
                                      .cluster_id = kap_str(a->opts.identity->cluster_id),
-                                     .has_peers = atomic_load(&a->members) > 1,
                                      .follows = !a->decides,
                                      .ctx = a,
                                      .publish = alerts_publish };

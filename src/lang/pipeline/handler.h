@@ -62,7 +62,6 @@ struct kap_handler_env { /* what a handler may use beside its options */
     const void *config;
     size_t nconfigs;
     struct kap_str hostname, server_id, cluster_id;
-    bool has_peers;             /* other members run with the same configuration */
     bool follows;               /* another member decides about alerts, or none does at the moment */
     struct kap_str api_url;     /* "http://localhost:9092/kapacitor/v1" */
     struct kap_str console_url; /* of {{ .Link }} */

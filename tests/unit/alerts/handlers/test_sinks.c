@@ -6,6 +6,7 @@
 #include "alerts/notify/http_send.h"
 #include "alerts/notify/spec.h"
 #include "alerts/handlers/handlers.h"
+#include "alerts/handlers/mqtt_clients.h"
 #include "alerts/notify/httppost.h"
 #include "base/clock.h"
 #include "base/stopping.h"
@@ -735,15 +736,54 @@ static size_t qos_offset(void)
     return p->offset;
 }
 
+static int count_logins(struct made *m, const char *id)
+{
+    KAP_AUTO_FREE char *log = slurp(in_dir(m->a, "mosquitto.log"));
+    const char *text = kap_arena_printf(m->a, " as %s (", id);
+    int n = 0;
+    for (const char *at = log; (at = strstr(at, text)); at++)
+        n++;
+    return n;
+}
+
+/* The handler has sent two messages with its default ID. */
+static void check_mqtt_connections(struct made *m, int port)
+{
+    struct kap_error err;
+    struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_OK), *large = sample_event("t", "x", KAP_LEVEL_CRITICAL);
+    assert_int_equal(count_logins(m, "default"), 1);
+    *(struct kap_str *)member(m, "client-id") = KAP_STR("kap");
+    must_send(m, ev);
+    assert_int_equal(count_logins(m, "kap"), 1);
+
+    struct mosquitto *other_leader = mosquitto_new("kap", true, NULL);
+    assert_int_equal(mosquitto_connect(other_leader, "127.0.0.1", port, 30), MOSQ_ERR_SUCCESS);
+    assert_true(file_holds(in_dir(m->a, "mosquitto.log"), "kap already connected"));
+    must_send(m, ev);
+    assert_int_equal(count_logins(m, "kap"), 3);
+    mosquitto_destroy(other_leader);
+
+    large->message = kap_str(kap_arena_printf(large->arena, "%0200000d", 7));
+    for (int64_t qos = 0; qos < 2; qos++) {
+        memcpy((char *)m->options + qos_offset(), &qos, sizeof qos);
+        assert_int_equal(attempt(m, large, &err), KAP_GIVE_UP);
+        assert_non_null(strstr(err.msg, "3 times at this message of 200000 bytes"));
+        must_send(m, ev);
+    }
+    kap_event_unref(large);
+    kap_event_unref(ev);
+}
+
 TEST(mqtt)
 {
     const int port = free_port(SOCK_STREAM), web = free_port(SOCK_STREAM);
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
-    spit(in_dir(a, "mosquitto.conf"), kap_arena_printf(a,
-                                                       "user root\nlog_dest file %s/mosquitto.log\n"
-                                                       "listener %d 127.0.0.1\nlistener %d 127.0.0.1\n"
-                                                       "protocol websockets\nallow_anonymous true\n",
-                                                       dir, port, web));
+    spit(in_dir(a, "mosquitto.conf"),
+         kap_arena_printf(a,
+                          "user root\nlog_dest file %s/mosquitto.log\nmax_packet_size 100000\n"
+                          "listener %d 127.0.0.1\nlistener %d 127.0.0.1\n"
+                          "protocol websockets\nallow_anonymous true\n",
+                          dir, port, web));
     char *const argv[] = { (char *)(uintptr_t)(SERVERS "/usr/sbin/mosquitto"), (char *)(uintptr_t) "-c",
                            kap_arena_printf(a, "%s/mosquitto.conf", dir), NULL };
     const pid_t pid = start(argv);
@@ -777,14 +817,7 @@ TEST(mqtt)
     for (int i = 0; i < 300 && got.n == 0; i++)
         serve_subscriber(mq);
     assert_true(kap_str_has_prefix(kap_buf_str(&got), KAP_STR("alerts/x_1___ 1 ")));
-    *(struct kap_str *)member(&m, "client-id") = KAP_STR("kap");
-    m.env.server_id = KAP_STR("1f0e92ab-aaaa");
-    must_send(&m, ev);
-    assert_true(file_holds(in_dir(a, "mosquitto.log"), " as kap ("));
-    m.env.has_peers = true;
-    must_send(&m, ev);
-    assert_true(file_holds(in_dir(a, "mosquitto.log"), " as kap-1f0e92ab ("));
-    *(struct kap_str *)member(&m, "client-id") = KAP_STR("");
+    check_mqtt_connections(&m, port);
     ev->message = kap_str(kap_arena_printf(ev->arena, "%070000d", 7)); /* in the longest form of a frame */
     for (int64_t run = 0; run < 6; run++) {
         const int64_t qos = run % 3;
@@ -1314,6 +1347,7 @@ int main(void)
         return 1;
     setenv("SNMP_PERSISTENT_DIR", dir, 1); /* else snmptrapd writes to /var/lib/snmp */
     const int failed = run_all_tests(NULL, NULL);
+    kap_mqtt_close_clients();
     static const char *const files[] = { "log",     "many",    "exec",    "sink.py", "mail",           "mail-tls",
                                          "mail.go", "tls.key", "tls.crt", "passwd",  "mosquitto.conf", "snmptrapd.conf",
                                          "traps" };

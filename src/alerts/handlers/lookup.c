@@ -1,0 +1,159 @@
+#include "alerts/handlers/lookup.h"
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/lock.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/pool.h"
+#include "base/stopping.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#define CANCEL_CHECK_NS (100 * KAP_MS)
+
+struct job {
+    char *key, *host, *port;
+    struct addrinfo hints, *found;
+    int code;
+    bool is_done;
+    size_t refs; /* its thread and the callers that wait */
+};
+
+static kap_mutex lock = KAP_MUTEX("handlers/lookup"); /* Protects `running`, the results and refs of jobs, and `own`. */
+static pthread_cond_t ended = PTHREAD_COND_INITIALIZER;
+static struct kap_map *running; /* struct job, by its key */
+static struct {
+    char name[NI_MAXHOST];
+    bool is_running;
+    int64_t wait_until_ns; /* 0: no lookup has begun yet */
+} own;
+
+static void release_job(struct job *j)
+{
+    if (--j->refs)
+        return;
+    if (j->found)
+        freeaddrinfo(j->found);
+    kap_free(j->key);
+    kap_free(j->host);
+    kap_free(j->port);
+    kap_free(j);
+}
+
+static void end_job(struct job *j, int code)
+{
+    j->code = code;
+    j->is_done = true;
+    kap_map_del(running, kap_str(j->key));
+    pthread_cond_broadcast(&ended);
+}
+
+static void run_job(void *job)
+{
+    struct job *j = job;
+    const int code = getaddrinfo(j->host, j->port, &j->hints, &j->found);
+    kap_lock(&lock);
+    end_job(j, code);
+    release_job(j);
+    kap_unlock(&lock);
+}
+
+static struct job *join_job(const struct kap_lookup *wanted)
+{
+    KAP_AUTO_FREE char *key = kap_asprintf("%d %s:%s", wanted->family, wanted->host, wanted->port ? wanted->port : "");
+    if (!running)
+        running = kap_map_new();
+    struct job *j = kap_map_get(running, kap_str(key));
+    if (!j) {
+        j = KAP_NEW(struct job);
+        *j = (struct job){ .key = KAP_STEAL(key),
+                           .host = kap_strdup(wanted->host),
+                           .port = wanted->port ? kap_strdup(wanted->port) : NULL,
+                           .hints = { .ai_family = wanted->family, .ai_socktype = SOCK_STREAM } };
+        kap_map_put(running, kap_str(j->key), j);
+        if (kap_run_in_background("lookup", run_job, j))
+            j->refs++;
+        else
+            end_job(j, EAI_MEMORY);
+    }
+    j->refs++;
+    return j;
+}
+
+/* Returns why there are no addresses, or NULL. */
+static const char *await_job(const struct job *j, const struct kap_lookup *wanted)
+{
+    const int64_t until_ns = kap_clock_mono(&kap_clock_system) + wanted->timeout_ns;
+    while (!j->is_done) {
+        if ((wanted->cancel && atomic_load(wanted->cancel)) || kap_stop_is_overdue())
+            return "the server is stopping";
+        if (kap_clock_mono(&kap_clock_system) >= until_ns)
+            return "no name server has responded in time";
+        (void)kap_cond_wait_for(&ended, &lock, CANCEL_CHECK_NS);
+    }
+    return j->code ? gai_strerror(j->code) : NULL;
+}
+
+static void copy_addresses(const struct addrinfo *a, struct kap_arena *arena, struct addrinfo **to)
+{
+    for (; a; a = a->ai_next, to = &(*to)->ai_next) {
+        *to = KAP_ARENA_NEW(arena, struct addrinfo);
+        **to = *a;
+        (*to)->ai_addr = memcpy(kap_arena_alloc(arena, a->ai_addrlen), a->ai_addr, a->ai_addrlen);
+    }
+}
+
+enum kap_status kap_look_up_host(const struct kap_lookup *wanted, struct kap_arena *arena, struct addrinfo **ret,
+                                 struct kap_error *err)
+{
+    const struct addrinfo numeric = { .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,
+                                      .ai_family = wanted->family,
+                                      .ai_socktype = SOCK_STREAM };
+    struct addrinfo *found;
+    if (getaddrinfo(wanted->host, wanted->port, &numeric, &found) == 0) {
+        copy_addresses(found, arena, ret);
+        freeaddrinfo(found);
+        return KAP_OK;
+    }
+    kap_lock(&lock);
+    struct job *j = join_job(wanted);
+    const char *why = await_job(j, wanted);
+    if (!why)
+        copy_addresses(j->found, arena, ret);
+    release_job(j);
+    kap_unlock(&lock);
+    return why ? kap_fail(err, KAP_EIO, "lookup %s: %s", wanted->host, why) : KAP_OK;
+}
+
+static void update_own_name(void *unused)
+{
+    const struct addrinfo hints = { .ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM };
+    struct addrinfo *found = NULL;
+    char host[NI_MAXHOST] = "";
+    gethostname(host, sizeof host - 1);
+    const char *name = !strchr(host, '.') && getaddrinfo(host, NULL, &hints, &found) == 0 ? found->ai_canonname : host;
+    kap_lock(&lock);
+    if (name && strchr(name, '.'))
+        snprintf(own.name, sizeof own.name, "%s", name);
+    own.is_running = false;
+    pthread_cond_broadcast(&ended);
+    kap_unlock(&lock);
+    if (found)
+        freeaddrinfo(found);
+}
+
+const char *kap_look_up_own_name(struct kap_arena *arena)
+{
+    kap_lock(&lock);
+    if (!own.wait_until_ns)
+        own.wait_until_ns = kap_clock_mono(&kap_clock_system) + KAP_S;
+    if (!own.is_running)
+        own.is_running = kap_run_in_background("lookup", update_own_name, NULL);
+    while (own.is_running && kap_clock_mono(&kap_clock_system) < own.wait_until_ns)
+        (void)kap_cond_wait_for(&ended, &lock, CANCEL_CHECK_NS);
+    const char *name = own.name[0] ? kap_arena_strdup(arena, own.name) : NULL;
+    kap_unlock(&lock);
+    return name;
+}
