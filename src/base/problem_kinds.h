@@ -58,6 +58,7 @@ KIND(DISCOVERY_FAILS, "DiscoveryFails", "discovery", CLUSTER, ERROR, 0, 30, 0)
 /* Requests of tasks, UDFs and sideloads */
 KIND(REQUESTS_FAIL, "RequestsFail", "destination", CLUSTER, ERROR, 5, 60, 600)
 KIND(QUEUE_OVERFLOWS, "QueueOverflows", "task", CLUSTER, CRITICAL, 0, 0, 60)
+KIND(UDF_UNREACHABLE, "UDFUnreachable", "socket", CLUSTER, CRITICAL, 3, 30, 30)
 KIND(SIDELOAD_FAILS, "SideloadFails", "source", CLUSTER, ERROR, 0, 0, 0)
 
 /* Handlers */

@@ -7,10 +7,11 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import sys
 import time
 
 from backlog import Overload
-from cluster import requires, self_signed, wait_for
+from cluster import ROOT, requires, self_signed, wait_for
 from endpoint import Endpoint
 from problem_scene import case, edit_config, restart
 
@@ -348,6 +349,24 @@ def fill_the_queue_of_requests(scene):
         scene.first.write(f'm v="{"x" * 50000}"\n' * 100)
     yield {'task': 'post'}
     sink.delay = 0
+
+
+@case('UDFUnreachable')
+def kill_the_server_of_a_function(scene):
+    def serve():
+        code = f'import kapudf, moving_average; kapudf.serve(moving_average.MovingAverage, "{path}")'
+        process = scene.enter_context(subprocess.Popen([sys.executable, '-Bc', code], cwd=ROOT / 'docs/examples/udf'))
+        scene.callback(process.kill)
+        return process
+    path = scene.cluster.folder / 'udf'
+    server = serve()
+    wait_for('the socket', path.exists)
+    scene.first.write_config(f'[udf.functions.average]\nsocket = "{path}"\ntimeout = "10s"\n')
+    scene.start()
+    scene.define('t', "stream|from()@average().field('v').size(2)")
+    server.kill()
+    yield {'socket': str(path)}
+    serve()
 
 
 @case('SideloadFails')

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/loop.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 
 #include <semaphore.h>
@@ -363,6 +364,7 @@ static bool take_frames(struct kap_udf_session *s, struct kap_error *err)
     while ((st = kap_udf_frame(kap_strn(s->in.p + at, s->in.n - at), &n, err)) == KAP_OK && n) {
         const struct kap_str frame = kap_strn(s->in.p + at, n);
         const enum kap_udf_kind kind = kap_udf_kind_of(frame);
+        s->heard_ms = now_ms(s); /* Parts of a frame do not count, as they could trickle without an end. */
         if (kind == s->asked)
             s->asked = KAP_UDF_NONE;
         if (s->asked &&
@@ -394,7 +396,6 @@ static void on_read(uv_stream_t *from, ssize_t n, const uv_buf_t *buf)
     }
     if (s->ending)
         return; /* so that it is not held up on its way out */
-    s->heard_ms = now_ms(s);
     s->in.n += (size_t)n;
     if (!take_frames(s, &err))
         fail(s, 0, err.status, "%s", err.msg);
@@ -527,6 +528,7 @@ static void on_connected(uv_connect_t *req, int status)
     if (s->ending)
         return;
     if (status == 0) {
+        kap_problem_end(KAP_PROBLEM_UDF_UNREACHABLE, kap_str(s->socket));
         begin(s);
         return;
     }
@@ -535,6 +537,8 @@ static void on_connected(uv_connect_t *req, int status)
         fail(s, 0, KAP_EIO, "cannot connect to %s: %s", s->socket, uv_strerror(status));
         return;
     }
+    kap_problem_raise(KAP_PROBLEM_UDF_UNREACHABLE, kap_str(s->socket), "tasks wait for the UDF at %s: %s", s->socket,
+                      uv_strerror(status));
     s->pause_ms = KAP_MIN(KAP_MAX(s->pause_ms * 2, PAUSE_MS), PAUSE_MAX_MS);
     uv_timer_start(&s->timer, connect_again, s->pause_ms, 0);
 }
