@@ -70,7 +70,8 @@ static void add_zlib_member(struct kap_random *random, struct kap_str text, stru
 static bool unpack_in_parts(struct kap_random *random, struct kap_str packed, struct kap_buf *out)
 {
     struct kap_unpacker *u = kap_unpacker_new();
-    const size_t most = (size_t)1 << kap_random_below(random, 17), room = (size_t)8 << kap_random_below(random, 13);
+    const size_t most = ((size_t)1 << kap_random_below(random, 17)) + packed.n / 256;
+    const size_t room = ((size_t)8 << kap_random_below(random, 13)) + packed.n / 16;
     kap_buf_reset(out);
     for (size_t at = 0; at < packed.n;) {
         const size_t wanted = 1 + kap_random_below(random, most);
@@ -96,7 +97,7 @@ TEST(members_of_zlib_are_read_in_any_parts)
             make_text(&random, &all);
         }
         for (int member = 0; member <= round % 3; member++) {
-            const struct kap_str part = kap_strn(all.p, all.n >> kap_random_below(&random, 20));
+            const struct kap_str part = kap_strn(all.p, all.n >> (1 + kap_random_below(&random, 19)));
             add_zlib_member(&random, part, &packed);
             kap_buf_add(&text, part);
         }

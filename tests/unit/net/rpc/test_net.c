@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <ctype.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -847,5 +848,6 @@ TEST_WITH(test_keys_are_kept_and_guarded, set_up, tear_down)
 
 int main(void)
 {
+    signal(SIGPIPE, SIG_IGN); /* as the server does */
     return run_all_tests(make_keys, drop_keys);
 }
