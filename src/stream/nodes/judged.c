@@ -12,6 +12,7 @@
 #define PERIOD_NS KAP_MINUTE
 enum { SAMPLES = 128, FIELDS = 4 /* per node above */, POINTS = 2048 /* sampled in a period */, SERIES = 4096 };
 enum { FOLLOWED = 256 /* of these points, with the steps that led to them */ };
+enum { LEAST_SAMPLES = 8, ALERTING_FACTOR = 3 };
 enum { RING_POINTS = 1024 }; /* larger batches are not searched */
 #define APART_NS (SPAN_NS / SAMPLES)
 
@@ -217,10 +218,17 @@ void kap_judged_resize(struct kap_judged_series *s, size_t cap, size_t width)
     s->width = width;
 }
 
+/* The series of a large site use up the memory with their first samples. */
+static bool may_grow(const struct kap_judged_series *s)
+{
+    const size_t most_bytes = (size_t)KAP_JUDGED_BYTES * (s->level == KAP_LEVEL_OK ? 1 : ALERTING_FACTOR);
+    return s->cap < LEAST_SAMPLES || (s->cap < SAMPLES && held <= most_bytes);
+}
+
 /* Adds a sample with the values of the latest row. */
 static void add_sample(struct kap_judged_series *s)
 {
-    if (s->n == s->cap && s->cap < SAMPLES) /* the ring has not wrapped around yet */
+    if (s->n == s->cap && s->first == 0 && may_grow(s))
         kap_judged_resize(s, 2 * s->cap, s->width);
     size_t at = s->n;
     if (s->n < s->cap) {

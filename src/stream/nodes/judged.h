@@ -1,7 +1,7 @@
 /* Recent input of an alert node and of the nodes above it: one sample per minute and series, for two hours. GET
  * /explain uses it to show why an alert was or was not raised.
- * The cost is one comparison per point. The number of sampled points per minute of data time is limited. All nodes
- * together use at most KAP_JUDGED_BYTES of memory.
+ * The cost is one comparison per point. The number of sampled points per minute of data time is limited. Once all nodes
+ * together use KAP_JUDGED_BYTES, they take no new series. Only series with few samples or with an alert then get room for more.
  * Ownership: the node's. Threads: the task's. */
 #ifndef KAP_STREAM_NODES_JUDGED_H
 #define KAP_STREAM_NODES_JUDGED_H

@@ -5,7 +5,7 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "stream/nodes/judged.h"
+#include "stream/nodes/judged_impl.h"
 #include "lang/tick/tick.h"
 #include "stream/runtime/plan.h"
 
@@ -177,6 +177,26 @@ TEST(an_edit_keeps_the_samples)
         }
         close_node(&n);
     }
+}
+
+TEST(only_series_with_an_alert_grow_beyond_the_memory_limit)
+{
+    struct node large, quiet, alerting;
+    struct node *const all[] = { &large, &quiet, &alerting };
+    for (size_t i = 0; i < KAP_COUNT(all); i++) {
+        open_node(all[i], NULL, "\"a\" > 95.0");
+        judge(all[i], 0, 1, 1, KAP_LEVEL_OK);
+    }
+    kap_judged_resize(large.judged.rest->first, KAP_JUDGED_BYTES / sizeof(struct kap_judged_sample), 1);
+    for (int64_t minute = 1; minute < 40; minute++) {
+        judge(&quiet, 60 * minute, 1, 1, KAP_LEVEL_OK);
+        judge(&alerting, 60 * minute, 99, 1, KAP_LEVEL_CRITICAL);
+    }
+    assert_int_equal(quiet.judged.rest->first->n, 8);
+    assert_int_equal(kap_judged_sample(quiet.judged.rest->first, 7)->time_ns, 39 * KAP_MINUTE);
+    assert_int_equal(alerting.judged.rest->first->n, 40);
+    for (size_t i = 0; i < KAP_COUNT(all); i++)
+        close_node(all[i]);
 }
 
 int main(void)
