@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "client/format.h"
@@ -193,6 +194,22 @@ static enum kap_status forwarding_list(struct kap_client *c, const char *argumen
     return get(c, "/cluster/databases", kap_format_databases, err);
 }
 
+/* False also if the tasks cannot be listed. */
+static bool is_database_unused(struct kap_client *c, const char *database)
+{
+    struct kap_error ignored;
+    json_t *answer = NULL;
+    bool is_unused = kap_client_json(c, "GET", "/tasks?fields=dbrps&limit=1000000", NULL, &answer, &ignored) == KAP_OK;
+    const json_t *tasks = json_object_get(answer, "tasks");
+    for (size_t i = 0; is_unused && i < json_array_size(tasks); i++) {
+        const json_t *dbrps = json_object_get(json_array_get(tasks, i), "dbrps");
+        for (size_t k = 0; is_unused && k < json_array_size(dbrps); k++)
+            is_unused = !kap_str_is(kap_json_get_str(json_array_get(dbrps, k), "db"), database);
+    }
+    json_decref(answer);
+    return is_unused;
+}
+
 /* Takes the value. */
 static enum kap_status set_database(struct kap_client *c, const char *database, const char *key, json_t *value,
                                     struct kap_error *err)
@@ -221,6 +238,16 @@ static enum kap_status list_equal_points(struct kap_client *c, const char *argum
     return get(c, "/cluster/databases", kap_format_equal_points, err);
 }
 
+static enum kap_status set_equal_points(struct kap_client *c, const char *database, const char *rule,
+                                        struct kap_error *err)
+{
+    KAP_TRY(set_database(c, database, "equal-points", json_string(rule), err));
+    if (is_database_unused(c, database))
+        fprintf(stderr, "warning: no task reads a database \"%s\"%s\n", database,
+                strchr(database, '.') ? ": name it without its retention policy" : "");
+    return KAP_OK;
+}
+
 static enum kap_status set_equal_points_auto(struct kap_client *c, const char *database, struct kap_error *err)
 {
     return set_database(c, database, "equal-points", json_string("auto"), err);
@@ -228,12 +255,12 @@ static enum kap_status set_equal_points_auto(struct kap_client *c, const char *d
 
 static enum kap_status set_equal_points_each(struct kap_client *c, const char *database, struct kap_error *err)
 {
-    return set_database(c, database, "equal-points", json_string("each"), err);
+    return set_equal_points(c, database, "each", err);
 }
 
 static enum kap_status set_equal_points_once(struct kap_client *c, const char *database, struct kap_error *err)
 {
-    return set_database(c, database, "equal-points", json_string("once"), err);
+    return set_equal_points(c, database, "once", err);
 }
 
 static const struct command {

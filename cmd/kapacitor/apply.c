@@ -182,15 +182,20 @@ static bool prune_is_safe(const struct definitions *wanted)
     return true;
 }
 
-static void report_layout(struct apply_run *r, const char *path, const char *message)
+static void warn_of_layout(void *run, const char *path, const char *message)
 {
-    if (given.prune) {
-        apply_failed(r, "directory", path, path, message);
-        return;
-    }
+    const struct apply_run *r = run;
     fprintf(stderr, "%s: warning: %s\n", path, message);
     json_array_append_new(r->warnings,
                           json_pack("{s:s, s:s, s:s}", "kind", "directory", "id", path, "message", message));
+}
+
+static void report_layout(struct apply_run *r, const char *path, const char *message)
+{
+    if (given.prune)
+        apply_failed(r, "directory", path, path, message);
+    else
+        warn_of_layout(r, path, message);
 }
 
 static void check_layout(const char *dir, const struct definitions *wanted, struct apply_run *r)
@@ -198,6 +203,9 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
     struct kap_error err;
     if (definitions_check_layout(dir, &err) != KAP_OK)
         report_layout(r, dir, err.msg);
+    else if (given.prune && wanted->n == 0)
+        warn_of_layout(r, dir, "it has no definitions: -prune removes ALL of each kind whose folder is empty");
+    definitions_find_misnamed(dir, warn_of_layout, r);
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         if (wanted->ignored[kind])
             report_layout(r, wanted->ignored[kind], DEFINITIONS_IN_SUBFOLDER);

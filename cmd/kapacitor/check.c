@@ -228,6 +228,11 @@ static void check_folder(struct check_run *r, const char *dir, const char *name,
     free(entries);
 }
 
+static void report_misnamed(void *run, const char *path, const char *message)
+{
+    report_file(run, path, given.strict, message);
+}
+
 static void check_directory(struct check_run *r, const char *dir)
 {
     struct definitions all;
@@ -239,6 +244,7 @@ static void check_directory(struct check_run *r, const char *dir)
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         if (all.ignored[kind])
             report_file(r, all.ignored[kind], given.strict, DEFINITIONS_IN_SUBFOLDER);
+    definitions_find_misnamed(dir, report_misnamed, r);
     for (size_t i = 0; i < all.n; i++) {
         struct checked f = { .path = all.v[i].path, .is_template = all.v[i].kind == DEFINITION_TEMPLATE };
         if (!is_tree(f.path))

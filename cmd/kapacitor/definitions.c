@@ -268,6 +268,49 @@ enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
                     "it has none of the folders tasks, templates, handlers, people, schedules, users and config");
 }
 
+/* Backups, such as cpu.tick.bak and cpu.tick~, are left out on purpose. */
+static bool is_misnamed_file(enum definition_kind kind, const char *path)
+{
+    const char *name = strrchr(path, '/') + 1, *dot = strrchr(name, '.');
+    if (!dot || name[0] == '.' || strchr(dot, '~') || wanted_here(kind, path) || is_test(path))
+        return false;
+    return strcasestr(dot, ".tic") ||
+           (kind != DEFINITION_TEMPLATE && (strcasestr(dot, ".y") || strcasestr(dot, ".jso")));
+}
+
+/* Another case, or one letter more or less at the end. */
+static bool is_misnamed_folder(enum definition_kind kind, const char *name)
+{
+    const struct definition_names *right = &definition_names[kind];
+    return strcmp(name, right->folder) != 0 && strlen(name) <= strlen(right->folder) + 1 &&
+           (strcasecmp(name, right->folder) == 0 || strncasecmp(name, right->one, strlen(right->one)) == 0);
+}
+
+void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char *path, const char *message), void *ctx)
+{
+    for (int kind = 0; kind < DEFINITION_KINDS; kind++) {
+        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, definition_names[kind].folder);
+        KAP_AUTO_FREE char *hint = kap_asprintf("it is not read: the folder must be named %s",
+                                                definition_names[kind].folder);
+        DIR *top = opendir(dir), *files = opendir(folder);
+        for (const struct dirent *e; top && (e = readdir(top)) != NULL;) {
+            KAP_AUTO_FREE char *path = kap_asprintf("%s/%s/", dir, e->d_name);
+            if (is_misnamed_folder((enum definition_kind)kind, e->d_name) && access(path, F_OK) == 0)
+                fn(ctx, path, hint);
+        }
+        for (const struct dirent *e; files && (e = readdir(files)) != NULL;) {
+            KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
+            if (is_misnamed_file((enum definition_kind)kind, path))
+                fn(ctx, path,
+                   "it is not read: scripts in tasks and templates end in .tick, other files in .yaml, .yml or .json");
+        }
+        if (top)
+            closedir(top);
+        if (files)
+            closedir(files);
+    }
+}
+
 static enum kap_status read_folder(const char *dir, enum definition_kind kind, struct definitions *all,
                                    struct kap_error *err)
 {

@@ -49,6 +49,9 @@ void definitions_add_file(struct definitions *all, enum definition_kind kind, co
 void definitions_sort(struct definitions *d);
 /* Fails if the directory has none of the folders that `apply` reads. */
 enum kap_status definitions_check_layout(const char *dir, struct kap_error *err);
+/* Calls fn for each folder and file that is not read, but whose name is close to one that would be. */
+void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char *path, const char *message),
+                               void *ctx);
 /* Broken files are entries with an error. KAP_EIO: there is no such directory. */
 enum kap_status definitions_read(const char *dir, struct definitions *ret, struct kap_error *err);
 /* Templates, tasks and handlers. */

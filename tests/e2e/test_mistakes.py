@@ -62,9 +62,34 @@ class Mistakes(unittest.TestCase):
         wait_for('the problem is sent', lambda: get_levels() == ['CRITICAL'], 30)
         self.assertIn('the alert has no tag team', self.run_client('alerts', 'why', 'hosts/a:/var'))
         self.assertRegex(self.run_client('alerts', 'route', 'hosts', 'team=web', code=3), "team is 'web'\nNobody")
+        self.add_sink('hosts', 'late', match='"host" == \'a\'')
+        self.assertIn('waits for the next one', self.run_client('alerts', 'why', 'hosts/a:/var'))
+        self.a.request('DELETE', '/kapacitor/v1/alerts/topics/hosts/handlers/late')
         rest = self.add_sink('hosts', 'rest', fallback=True, deliver='newest')
         self.assertRegex(self.run_client('alerts', 'route', 'hosts', 'team=db'), r'db +post +yes.*\n.*rest +post +no')
         wait_for('the fallback has the alert, and the problem ends', lambda: rest.all() and get_levels() == ['CRITICAL', 'OK'], 30)
+
+    def test_problems_last_until_the_alert_is_sent_and_the_value_is_corrected(self):
+        def get_status():
+            return self.a.client('kapacitor-ctl', 'status', check=False)[1]
+        sink = self.add_sink('hosts', 'h', match='"hots" == \'a\'')
+        side = self.write_files({'a.yml': 'limit: 10%'})
+        load = f"|sideload().source('file://{side}').order('a.yml').field('limit', 1)"
+        self.run_client('apply', self.write_files({'tasks/m.tick': make_rule('m', 'hosts', load)}))
+        self.a.write('m,host=a v=99')
+        wait_for('the alert is open', lambda: 'a:/var' in self.list_ids('unacknowledged'))
+        self.a.request('PATCH', '/kapacitor/v1/alerts/topics/hosts/handlers/h', [{'op': 'add', 'path': '/match', 'value': '"host" == \'a\''}])
+        self.add_sink('hosts', 'rest', fallback=True)
+        self.assertRegex(self.run_client('alerts', 'why', 'hosts/a:/var'), 'waits for the next one')
+        problems = 'latest event of the open alert a:/var', 'limit in a.yml'
+        wait_for('both are problems', lambda: all(p in get_status() for p in problems), 30)
+        (side / 'a.yml').write_text('limit: 10')
+        self.a.request('POST', '/kapacitor/v1/sideload/reload')
+        self.run_client('alerts', 'end', 'hosts/a:/var')
+        wait_for('the alert has ended', lambda: 'a:/var' not in self.list_ids('unacknowledged'))
+        self.a.write('m,host=a v=99')
+        wait_for('it is sent', lambda: any(d.event['level'] == 'CRITICAL' for d in sink.all()))
+        wait_for('both have ended', lambda: not any(p in get_status() for p in problems), 30)
 
     def test_commands_and_the_api_name_the_same_mistakes(self):
         handler = {'topic': 'hosts', 'id': 'db', 'kind': 'oncall', 'match': '"team" == \'db\'', 'options': {'schedule': 'opps'}}
@@ -87,6 +112,14 @@ class Mistakes(unittest.TestCase):
             pager = {'topic': 't', 'id': 'pager', 'deliver': 'incident', 'match': f'level() >= {level}', **LOG}
             self.run_client('apply', self.write_files({'handlers/p.yaml': pager}))
             self.assertTrue(self.a.get('/alerts/topics/t/handlers/pager')['always-end'])
+        for match, said in ('"level" == \'CRITICAL\'', 'is a tag'), ('"host" == \'h*\'', 'no wildcard'):
+            self.assertIn(said, self.run_client('check', self.write_files({'handlers/p.yaml': {**pager, 'match': match}})))
+        misnamed = self.write_files({'handler/p.yaml': pager, 'tasks/cpu.tickscript': ''})
+        for command in 'check', 'apply':
+            self.assertRegex(self.run_client(command, misnamed), r'tickscript: warning.*\n.*handler/: warning')
+        self.assertIn('removes ALL', self.run_client('apply', '-plan', '-prune', misnamed))
+        for database in 'machine', 'machine.autogen':
+            self.assertEqual('warning' in self.a.client('kapacitor-ctl', 'equal-points', 'each', database)[1], '.' in database)
         for options in {}, {'endpoint': 'e'}:
             wrong = self.write_files({'handlers/p.yaml': {'topic': 't', 'id': 'p', 'kind': 'post', 'options': options}})
             self.run_client('apply', '-plan', wrong, code=3)
@@ -127,11 +160,13 @@ class Mistakes(unittest.TestCase):
         self.a.write('disk,host=web1,site=x v=99\ndisk,host=db1,site=x v=99')
         self.a.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'Watchdog', 'site': 'x'}}])
         wait_for('the alerts are open', lambda: watchdog.all() and {'db1:/var', 'web1:/var'} < set(self.list_ids('unacknowledged')))
-        for term in 'host=WEB*', 'host!=web*', 'host=~db.', 'level=critical', 'task=disk', 'event=w*', 'topic!=hosts', 'alertname=Watchdog':
+        for term in 'host=WEB*', 'host!=web*', 'host=~db.', 'level=crit', 'task=disk', 'event=w*', 'topic!=hosts', 'alertname=Watchdog':
             listed = sorted(a['id'] for a in json.loads(self.run_client('alerts', 'list', '-json', 'site=x', term)))
             self.assertIn(listed[0], self.run_client('silence', 'add', '-id', 's', 'site=x', term, '1h'))
             self.assertEqual(self.list_ids('silenced'), listed, term)
             self.run_client('silence', 'remove', 's')
+        self.assertIn('lack its tags', self.run_client('silence', 'add', 'taem!=db', '1h', code=3))
+        self.run_client('silence', 'add', '-id', 's', 'team!=db', 'team=?*', '1h')
         for flag in '-match=host!=web*', '-tag=host!=web*', '-match=level=critical', '-event=web1*':
             self.assertIn('warning', self.run_client('silence', 'add', '-id', 's', flag, '1h'))
         self.assertNotIn('Watchdog', self.run_client('silence', 'add', '-id', 's', '-match', 'topic=~.+', '1h'))

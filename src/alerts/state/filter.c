@@ -90,6 +90,9 @@ static enum kap_status read_term(struct term *w, struct kap_str text, size_t quo
     const struct kap_str key = w->matcher.name;
     w->matcher.is_loose = true;
     w->subject = subject_of(key);
+    enum kap_level level;
+    if (w->subject == LEVEL && !is_regex && kap_level_parse(w->matcher.value, &level))
+        w->matcher.value = kap_str(kap_level_name(level));
     if (w->subject == TAG)
         w->tag = kap_sym_find(key); /* NULL: no such tag exists */
     if (w->subject == TAG && !w->tag && key.n > 4 && memcmp(key.p, "tag.", 4) == 0)
@@ -174,6 +177,16 @@ bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_li
 }
 
 /* --- as the matchers of a silence --- */
+
+bool kap_alert_filter_fits_untagged(const struct kap_alert_filter *f)
+{
+    for (size_t i = 0; i < f->n; i++) {
+        const struct kap_matcher *m = &f->terms[i].matcher;
+        if (f->terms[i].subject != TAG || kap_str_is(m->name, "alertname") || !kap_matcher_fits(m, KAP_STR("")))
+            return false;
+    }
+    return f->n > 0;
+}
 
 static void write_regex(const struct term *w, struct kap_buf *out)
 {

@@ -20,5 +20,7 @@ bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_li
 /* Appends the matchers of a silence for the same alerts. A term that searches for a text is an error. */
 enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, json_t *matchers,
                                               struct kap_error *err);
+/* Whether it has terms, and all of them match each alert that lacks their tag. */
+bool kap_alert_filter_fits_untagged(const struct kap_alert_filter *f);
 
 #endif

@@ -304,7 +304,7 @@ void kap_unreached_text(const struct kap_unreached *u, struct kap_buf *out)
     if (u->why == KAP_UNREACHED_REFUSED)
         kap_buf_addf(out, "handler %.*s has refused ", KAP_STR_ARG(u->name));
     else if (u->why == KAP_UNREACHED_UNMATCHED)
-        kap_buf_adds(out, "no handler matches ");
+        kap_buf_adds(out, "no handler has matched the latest event of ");
     else if (u->why == KAP_UNREACHED_PEOPLE)
         kap_buf_addf(out, "nobody in the schedule %.*s was reached for ", KAP_STR_ARG(u->name));
     else

@@ -63,16 +63,40 @@ static bool was_sent(const struct kap_occurrence *o)
     return false;
 }
 
+bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_occurrence *o)
+{
+    bool has_receipt = false;
+    if (o->state->level == KAP_LEVEL_OK || o->is_assumed || h->disabled || h->type->escalates)
+        return false;
+    for (size_t i = 0; i < o->nreceipts; i++) {
+        const struct kap_alert_receipt *r = &o->receipts[i];
+        if (r->handler != h->name)
+            continue;
+        const bool has_lower_level = r->result == KAP_RESULT_SENT && r->confirmed < o->state->level;
+        if (r->is_behind || r->is_unsure || r->result == KAP_RESULT_REFUSED || (r->is_open && !has_lower_level))
+            return false;
+        has_receipt = true;
+    }
+    return has_receipt || h->type->internal || h->rules.deliver < KAP_DELIVER_NEWEST;
+}
+
+/* A row without receipts was raised in a topic without handlers, which is no problem. */
+static bool came_too_late(const struct kap_handler *h, const struct kap_occurrence *o)
+{
+    return (o->nreceipts || h->rules.is_fallback) && kap_handler_has_missed_row(h, o);
+}
+
 /* A handler may wait on purpose until the alert is critical, or has lasted for some time. */
-static bool has_receiver(const struct kap_topic *t, const struct kap_event *ev, bool counts_publish)
+static bool has_receiver(const struct kap_occurrence *o, const struct kap_event *ev, bool counts_publish)
 {
     const struct kap_handler *h;
     struct kap_event later = kap_event_borrow(ev), worse = kap_event_borrow(ev);
     later.duration_ns = worse.duration_ns = INT64_MAX;
     worse.level = KAP_LEVEL_CRITICAL;
-    for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
+    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
         if ((counts_publish || !h->type->passes_states) &&
-            (is_responsible(h, ev) || is_responsible(h, &later) || is_responsible(h, &worse)))
+            (is_responsible(h, ev) ? ev->quiet || !came_too_late(h, o)
+                                   : is_responsible(h, &later) || is_responsible(h, &worse)))
             return true;
     return false;
 }
@@ -83,15 +107,15 @@ bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_occurrence *o,
     if (o->level < KAP_LEVEL_WARNING || !o->topic->ndefined || was_sent(o) || kap_rule_is_stopped(ts, o->rule))
         return false;
     for (size_t i = 0; i < o->topic->ndefined; i++)
-        if (!o->topic->defined[i].handler->match)
+        if (!o->topic->defined[i].handler->match && !came_too_late(o->topic->defined[i].handler, o))
             return false;
     struct kap_event *ev = kap_row_event(o, kap_row_shown_bytes(ts, o));
     const struct kap_occurrence *row;
     ev->level = o->level;
     bool is_unmatched = !ev->no_external && (o->level == KAP_LEVEL_CRITICAL || !kap_event_is_posted(ev));
     for (size_t at = 0; is_unmatched && (row = kap_row_next_of_alert(ts, o, &at));)
-        is_unmatched = row->level == KAP_LEVEL_OK || !(kap_topic_is_anonymous(kap_sym_str(row->topic->name)) ||
-                                                       has_receiver(row->topic, ev, row == o));
+        is_unmatched = row->level == KAP_LEVEL_OK ||
+                       !(kap_topic_is_anonymous(kap_sym_str(row->topic->name)) || has_receiver(row, ev, row == o));
     is_unmatched = is_unmatched && !kap_owed_holds(ts, o, ev, wall_ns);
     kap_event_unref(ev);
     return is_unmatched;

@@ -1,6 +1,7 @@
 /* Why a handler is not sent the latest event of an ID. */
 #include "alerts/state/table_internal.h"
 
+#include "alerts/state/routing.h"
 #include "base/mem.h"
 
 struct view {
@@ -25,7 +26,13 @@ static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_h
         return KAP_UNSENT_MATCH;
     if (v->o && kap_inhibitors_hold(v->ts, v->ev))
         return KAP_UNSENT_INHIBITED;
-    return v->o && v->o->level && kap_rule_is_stopped(v->ts, v->o->rule) ? KAP_UNSENT_STOPPED : KAP_UNSENT_NO_REASON;
+    if (v->o && v->o->level && kap_rule_is_stopped(v->ts, v->o->rule))
+        return KAP_UNSENT_STOPPED;
+    if (!v->o || v->ev->quiet || v->ev->no_external || !kap_handler_has_missed_row(h, v->o) ||
+        kap_owed_holds(v->ts, v->o, v->ev, v->wall_ns))
+        return KAP_UNSENT_NO_REASON;
+    kap_buf_adds(mismatch, "it did not exist or match at the alert's latest event, and waits for the next one");
+    return KAP_UNSENT_MATCH;
 }
 
 struct contacts {

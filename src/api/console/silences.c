@@ -76,6 +76,17 @@ static void add_author(struct kap_request *rq, json_t *json)
         json_object_set_new(json, "author", json_stringn(user.p, user.n));
 }
 
+static bool has_other_condition(const json_t *json)
+{
+    static const char *const keys[] = { "topic", "event", "tags", "levels", "matchers", "alerts" };
+    for (size_t i = 0; i < KAP_COUNT(keys); i++) {
+        const json_t *value = json_object_get(json, keys[i]);
+        if (json_string_length(value) || json_array_size(value) || json_object_size(value))
+            return true;
+    }
+    return false;
+}
+
 /* Replaces "filter" by matchers, which is how a silence is stored. */
 static enum kap_status expand_filter(json_t *json, struct kap_error *err)
 {
@@ -86,6 +97,12 @@ static enum kap_status expand_filter(json_t *json, struct kap_error *err)
     if (!json_is_string(text))
         return kap_fail(err, KAP_EINVAL, "silence: \"filter\" must be a string");
     KAP_TRY(kap_alert_filter_new(kap_json_text(text), &filter, err));
+    if (kap_alert_filter_fits_untagged(filter) && !has_other_condition(json)) {
+        kap_alert_filter_free(filter);
+        return kap_fail(err, KAP_EINVAL,
+                        "filter: it would silence all alerts that lack its tags: "
+                        "add a term such as TAG=?* to require a tag, or topic=NAME");
+    }
     if (!json_object_get(json, "matchers"))
         json_object_set_new(json, "matchers", json_array());
     const enum kap_status st = kap_alert_filter_add_matchers(filter, json_object_get(json, "matchers"), err);

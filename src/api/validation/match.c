@@ -104,6 +104,13 @@ static bool is_text_function(const struct kap_expr *e)
     return e->kind == KAP_EXPR_CALL && (kap_str_is(e->name, "taskName") || kap_str_is(e->name, "name"));
 }
 
+/* Logs often have a tag "level", but with values in lower case. */
+static bool is_level_name(struct kap_str text)
+{
+    enum kap_level level;
+    return kap_level_parse(text, &level) && kap_str_is(text, kap_level_name(level));
+}
+
 static bool check_operands(struct validation *v, enum kap_op op, const struct kap_expr *x, const struct kap_expr *y)
 {
     const bool is_equality = op == KAP_OP_EQ || op == KAP_OP_NE;
@@ -116,6 +123,14 @@ static bool check_operands(struct validation *v, enum kap_op op, const struct ka
     else if (is_literal(x, KAP_STRING) && (is_literal(y, KAP_STRING) || is_literal(y, KAP_REGEX)))
         validation_warn(v, "match", "match: '%.*s' in single quotes is a text; the tag is \"%.*s\"",
                         KAP_STR_ARG(x->value.s), KAP_STR_ARG(x->value.s));
+    else if (x->kind == KAP_EXPR_REFERENCE && kap_str_is(x->name, "level") && is_literal(y, KAP_STRING) &&
+             is_level_name(y->value.s))
+        validation_warn(v, "match",
+                        "match: \"level\" is a tag; the alert's level is compared as in level() == CRITICAL");
+    else if (is_equality && is_subject(x) && is_literal(y, KAP_STRING) && y->value.s.n > 1 &&
+             memchr(y->value.s.p, '*', y->value.s.n))
+        validation_warn(v, "match", "match: the * in '%.*s' is no wildcard; use a regular expression, as in =~ /^web/",
+                        KAP_STR_ARG(y->value.s));
     else
         return true;
     return false;

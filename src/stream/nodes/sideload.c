@@ -119,13 +119,15 @@ static struct kap_value look_up(struct kap_node *n, struct state *s, const struc
                                 const struct kap_group *g)
 {
     const struct kap_value *v = NULL;
-    for (size_t i = 0; i < s->cfg->order.n && !v; i++)
+    size_t i = 0;
+    for (; i < s->cfg->order.n && !v; i++)
         v = kap_sideload_source_get(s->source, s->paths[i], kap_sym_str(d->key), d->v.type == KAP_STRING);
     if (!v || v->type == KAP_MISSING)
         return d->v;
     struct kap_value ret;
     if (convert(v, d->v.type, &ret))
         return ret;
+    kap_sideload_report_wrong_type(s->user, s->paths[i - 1], d->key->s, kap_go_type(d->v.type));
     kap_node_error(n, g, "failed to load key: cannot convert value of type %s to type %s (key %s)",
                    kap_go_type(v->type == KAP_INT ? KAP_FLOAT : v->type), kap_go_type(d->v.type), d->key->s);
     return d->v;

@@ -24,7 +24,7 @@ struct kap_sideload_user {
     size_t ndue;
     char *error; /* for the node; may be NULL */
     bool has_failed;
-    _Atomic bool has_news;
+    _Atomic bool has_news, has_wrong_type;
 };
 
 struct reading {
@@ -66,7 +66,7 @@ struct kap_sideload_user *kap_sideload_add_user(struct kap_sideload_source *sour
 static void end_unused_problem(struct kap_str name)
 {
     for (const struct kap_sideload_user *u = users; u; u = u->next)
-        if (u->has_failed && kap_str_eq(kap_sideload_source_get_name(u->current), name))
+        if ((u->has_failed || u->has_wrong_type) && kap_str_eq(kap_sideload_source_get_name(u->current), name))
             return;
     kap_problem_end(KAP_PROBLEM_SIDELOAD_FAILS, name);
 }
@@ -79,7 +79,7 @@ void kap_sideload_remove_user(struct kap_sideload_user *u)
     *u->at = u->next;
     if (u->next)
         u->next->at = u->at;
-    if (u->has_failed)
+    if (u->has_failed || u->has_wrong_type)
         end_unused_problem(kap_sideload_source_get_name(u->current));
     kap_unlock(&lock);
     while (u->ndue)
@@ -100,12 +100,30 @@ const struct kap_sideload_source *kap_sideload_get_values(struct kap_sideload_us
     for (; u->ndue && (input_ns > u->due[0].after_ns || now_ns - u->due[0].applied_ns > OVERDUE_NS); u->ndue--) {
         replace_source(&u->current, u->due[0].source);
         u->due[0] = u->due[1];
+        if (u->has_wrong_type) {
+            u->has_wrong_type = false;
+            end_unused_problem(kap_sideload_source_get_name(u->current));
+        }
     }
     u->has_news = u->ndue > 0;
     kap_unlock(&lock);
     if (error)
         kap_node_error(n, NULL, "failed to reload: %s", error);
     return u->current;
+}
+
+void kap_sideload_report_wrong_type(struct kap_sideload_user *u, struct kap_str path, const char *key, const char *type)
+{
+    const struct kap_str name = kap_sideload_source_get_name(u->current);
+    if (u->has_wrong_type)
+        return;
+    kap_lock(&lock);
+    u->has_wrong_type = true;
+    if (!u->has_failed)
+        kap_problem_raise(KAP_PROBLEM_SIDELOAD_FAILS, name,
+                          "%s in %.*s of the sideload source %.*s is no %s, so the default applies", key,
+                          KAP_STR_ARG(path), KAP_STR_ARG(name), type);
+    kap_unlock(&lock);
 }
 
 /* --- reading; under the lock, except for the thread's function and the public one --- */
@@ -164,6 +182,7 @@ static void hand_out_results(const struct reload *r)
         replace_source(&u->read, reading->fresh ? kap_sideload_source_ref(reading->fresh) : NULL);
         kap_free(u->error);
         u->has_failed = !reading->fresh;
+        u->has_wrong_type = false;
         u->error = u->has_failed ? kap_strdup(reading->err.msg) : NULL;
         u->has_news = true;
     }

@@ -15,6 +15,9 @@ struct kap_sideload_user *kap_sideload_add_user(struct kap_sideload_source *sour
 void kap_sideload_remove_user(struct kap_sideload_user *u);                          /* NULL is fine */
 /* The values for the node's present message; borrowed until the next call. Reports a failed reload as an error of the node. */
 const struct kap_sideload_source *kap_sideload_get_values(struct kap_sideload_user *u, struct kap_node *n);
+/* The present values have one that the node cannot convert. That is a problem until the next reload. */
+void kap_sideload_report_wrong_type(struct kap_sideload_user *u, struct kap_str path, const char *key,
+                                    const char *type);
 
 /* Reads each source that was opened with the http() of these services once, and waits for KAP_SIDELOAD_READ_NS at most. */
 void kap_sideload_read_sources(const struct kap_services *services, struct kap_buf *failures);

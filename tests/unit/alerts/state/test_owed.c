@@ -250,12 +250,12 @@ WORLD_TEST(an_alert_that_no_handler_matches_is_unreached)
     raise_level(w, KAP_LEVEL_CRITICAL);
     UNREACHED(w, "");
     define(w, "t", "a", "chat", "team", ", match: '\"team\" =~ /db/'");
-    UNREACHED(w, "no handler matches the open alert x in topic t");
+    UNREACHED(w, "no handler has matched the latest event of the open alert x in topic t");
     silence(w, SILENCE);
     UNREACHED(w, "");
     advance(w, 6 * KAP_MINUTE);
     raise_level(w, KAP_LEVEL_WARNING);
-    UNREACHED(w, "no handler matches the open alert x in topic t");
+    UNREACHED(w, "no handler has matched the latest event of the open alert x in topic t");
     define(w, "t", "b", "chat", "later", ", match: 'level() == CRITICAL AND alertDuration() > 1h'");
     UNREACHED(w, "");
 }
