@@ -183,10 +183,10 @@ static void http_once(void *ctx, const struct kap_request_origin *origin, const 
         kap_buf_done(&result.data);
     } while (end == KAP_ONCE_KNOWN && (result.code & ~STATUS_MASK) != r.digest && !r.was_sent);
     ret->is_cancelled |= end == KAP_ONCE_CANCELLED;
-    if (end == KAP_ONCE_KNOWN)
+    if (end == KAP_ONCE_KNOWN) /* Members share only the status, so the cause of a failure is that of an own attempt. */
         *ret = (struct kap_http_reply){ .status = (int)(result.code & STATUS_MASK),
                                         .body = KAP_STR("the log of another member has the response"),
-                                        .error = "another member got no response" };
+                                        .error = r.was_sent ? ret->error : NULL };
 }
 
 static const struct kap_httppost_endpoint *httppost_endpoint(void *ctx, struct kap_str name)

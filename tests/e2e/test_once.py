@@ -11,6 +11,7 @@ import json
 import pathlib
 import re
 import signal
+import socket
 import sys
 import threading
 import time
@@ -132,6 +133,38 @@ class Once(unittest.TestCase):
         self.assertEqual(len(sink.all()), 11)
         follower = next(m for m in self.members if not m.stats('kapacitor_alerts')['leads'])
         self.assertEqual(follower.stop(), 0, 'the sanitizer finds no leaked response')
+
+    def test_replicas_name_the_cause_of_failed_requests(self):
+        wait_one_view(self.make())
+        closed, seconds = self.enterContext(socket.socket()), itertools.count(1)
+        closed.bind(('127.0.0.1', 0))
+        port = closed.getsockname()[1]
+        self.define(POST % f'http://127.0.0.1:{port}/')
+
+        def count_causes():
+            self.write(next(seconds))
+            return sum(str(port) in str(m.get('/explain/task')['nodes'][2]['errors']) for m in self.members)
+        wait_for('both members that have tried name the port', lambda: count_causes() >= 2)
+
+    def test_a_full_task_takes_new_groups_once_it_is_redefined(self):
+        wait_one_view(self.make('[task]\nmemory-budget = 200000\n'))
+        first, script = self.members[0], "stream|from().groupBy(%s)|stateCount(lambda: TRUE)"
+        self.define(script % '*')
+        first.write(''.join(f'm,host=a,request={n} v=1 1\n' for n in range(9000)), 'd', 'r', 's')
+
+        def explain(member):
+            return member.get('/explain/task')['nodes']
+
+        def is_reported():
+            return 'refuses new ones' in str(first.get('/cluster/status')['problems'])
+        wait_for('the problem', is_reported)
+        wait_for('each refused point is listed once', lambda: (node := explain(first)[1])['dropped'] ==
+                 [{'count': 9000 - node['out'], 'why': 'its group is new, and the task has no memory for it'}])
+        (first.folder / 'task.tick').write_text(script % "'host'")
+        first.client('kapacitor', 'define', 'task', '-tick', str(first.folder / 'task.tick'))
+        wait_for('the end of the problem', lambda: not is_reported() and all(m.running() for m in self.members))
+        first.write('m,host=b v=1 2\nm,host=c v=1 2\n', 'd', 'r', 's')
+        wait_for('the new groups', lambda: all(explain(m)[2]['groups'] == 2 for m in self.members))
 
     def test_a_member_that_is_removed_while_suspended_can_be_added_again(self):
         wait_one_view(self.make())
@@ -363,12 +396,13 @@ class Once(unittest.TestCase):
                  all(73 in self.values(name) for name in ('sums', 'points', 'counts')))
         self.assertLess(self.posted(sink)[-1], 1072, 'the task has lost state')
         self.assertIn('it may have lost its state', other.log.read_text())
-        self.assertEqual(len(sink.all()), 73)
-        self.assertEqual(self.posted(looped)[:-1], list(range(1, 71)))
+        # A replay with a gap makes only alerts, so the points 71 and 72 have no outputs.
+        for endpoint in (sink, looped):
+            self.assertEqual(self.posted(endpoint)[:-1], list(range(1, 71)))
         for name in ('sums', 'counts'):
             self.assertEqual({n: v for n, v in self.values(name).items() if n < 73}, {n: {n} for n in range(1, 71)})
-        self.assertEqual(self.values('points'), {n: {1} for n in range(1, 73)} | {73: {1000}})
-        self.assertEqual(self.values('windows'), {n: {min(n - 1, 4)} for n in range(2, 73, 2)})
+        self.assertEqual(self.values('points'), {n: {1} for n in range(1, 71)} | {73: {1000}})
+        self.assertEqual(self.values('windows'), {n: {min(n - 1, 4)} for n in range(2, 71, 2)})
 
     def check_a_move_after_a_pause(self, nodes, expected):
         """The task gets its first point more than 31 s before it moves, and then a correction of it."""

@@ -95,7 +95,11 @@ bool kap_budget_admit_group(void *task, const struct kap_group *g)
         return true;
     if (t->worker->new_groups++ % GROUPS_A_MEASUREMENT == 0)
         kap_budget_measure_process(e);
-    const struct kap_notice full = { KAP_NOTICE_TASK_FULL, t->id };
+    KAP_AUTO_BUF struct kap_buf run = { 0 }; /* A task that is defined anew does not inherit the notice. */
+    kap_buf_add(&run, t->id);
+    kap_buf_addc(&run, ' ');
+    kap_buf_add(&run, t->run);
+    const struct kap_notice full = { KAP_NOTICE_TASK_FULL, kap_buf_str(&run) };
     const enum pressure own = get_own_pressure(t->shard), shared = find_shared_pressure(t);
     if (own != NONE || shared != NONE)
         (void)kap_engine_publish_notice(e, full);

@@ -197,7 +197,10 @@ static void node_json(struct kap_json *j, const struct kap_node_stats *st, const
     kap_json_key(j, "dropped");
     kap_json_array(j);
     /* an end of a chain passes nothing on, whatever comes */
-    const int64_t dropped = st->nedges > 0 && run->drops ? st->collected - st->edges[0].processed - st->errors : 0;
+    int64_t dropped = st->nedges > 0 && run->drops ? st->collected - st->edges[0].processed - st->errors : 0;
+    if (n->nparents && n->parents[0]->edge != KAP_EDGE_BATCH) /* The reasons count points, not batches. */
+        for (size_t k = 0; k < KAP_NODE_REASONS; k++)
+            dropped -= reasons[KAP_REASONS_DROPPED + k].count;
     if (dropped > 0)
         count_json(j, dropped, "why", run->drops);
     write_reasons(j, reasons + KAP_REASONS_DROPPED, "why");

@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 
 #include <stdatomic.h>
@@ -663,6 +664,8 @@ void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t)
         *at = t->next_counted;
         break;
     }
+    if (t->budget.report_at_ns)
+        kap_problem_end(KAP_PROBLEM_GROUPS_REFUSED, t->id);
     kap_already_read_end(w, t);
     out_of_timers(w, t);
     if (t->shard) {

@@ -30,6 +30,7 @@ struct state {
     struct kap_field_buf fields;
     struct kap_arena *arena, *lasting; /* of one request; of the headers */
     uint64_t caller;                   /* differs for each start of the node */
+    char *cause;                       /* of this member's latest failed attempt since the last response; NULL: none */
 };
 
 struct group {
@@ -44,6 +45,7 @@ static void close_post(struct kap_node *n, void *state)
     struct state *s = state;
     kap_delayed_done(n, &s->backlog);
     kap_buf_done(&s->headers);
+    kap_free(s->cause);
     kap_template_free(s->url);
     kap_template_free(s->row);
     kap_field_buf_done(&s->fields);
@@ -189,7 +191,7 @@ static bool send_request(struct kap_node_job *job, const _Atomic bool *cancel)
         r->services->http_once(r->services->ctx, &r->origin, &req, &reply, arena);
     else
         r->services->http(r->services->ctx, &req, &reply, arena);
-    const struct kap_str text = reply.status ? reply.body : kap_str(reply.error ? reply.error : "no response");
+    const struct kap_str text = reply.status ? reply.body : kap_str(reply.error ? reply.error : "");
     r->status = reply.status;
     if (reply.status / 100 != 2)
         r->reply = kap_strndup(text.n ? text.p : "", KAP_MIN(text.n, (size_t)REPLY_BYTES));
@@ -268,9 +270,14 @@ static void report_response(struct kap_node *n, struct state *s, const struct re
 {
     char status[32];
     snprintf(status, sizeof status, "status %d", r->status);
+    if (r->status || r->reply[0]) { /* A failure of another member comes without a cause. */
+        kap_free(s->cause);
+        s->cause = r->status ? NULL : kap_strndup(r->reply, strlen(r->reply));
+    }
     if (r->status == 0) {
-        kap_node_error(n, kg, "failed to POST data: %s", r->reply);
-        kap_delayed_report_result(&s->backlog, r->reply);
+        const char *cause = s->cause ? s->cause : "another member got no response, and its log has the cause";
+        kap_node_error(n, kg, "failed to POST data: %s", cause);
+        kap_delayed_report_result(&s->backlog, cause);
         return;
     }
     if (r->reply)

@@ -190,7 +190,8 @@ TEST(replicas_with_different_budgets_refuse_the_same_groups)
     assert_int_equal(small.proposals, 1);
     for (size_t i = 0; i < 2; i++) {
         /* The tasks are behind: the notice is there before they process the entry that precedes it. */
-        kap_engine_apply_notice(both[i]->engine, (struct kap_notice){ KAP_NOTICE_TASK_FULL, KAP_STR("t") }, now_ns + 1);
+        kap_engine_apply_notice(both[i]->engine, (struct kap_notice){ KAP_NOTICE_TASK_FULL, KAP_STR("t ") },
+                                now_ns + 1);
         write_requests(both[i], written, 50);
         write_requests(both[i], written + 50, 50);
         assert_int_equal(count_groups(both[i], "t"), written + 50);
