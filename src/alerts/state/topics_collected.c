@@ -3,6 +3,7 @@
  *
  *   item   topic, handler ID (strings of base/data/binary.h), 1 for the handler's first event or 0, the nanoseconds since
  *          its interval began, the event (alerts/state/event.h) */
+#include "alerts/state/topics_collected.h"
 #include "alerts/state/topics_internal.h"
 
 #include "base/mem.h"
@@ -51,6 +52,25 @@ void kap_topics_each_collected(struct kap_topics *ts, int64_t now_ns, void (*fn)
     kap_buf_done(&it.item);
 }
 
+static void clear_state(const struct kap_handler *h)
+{
+    h->type->state_close(h->state);
+    memset(h->state, 0, h->type->state_size);
+}
+
+void kap_topics_drop_collected(struct kap_topics *ts)
+{
+    void *value;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; kap_map_next(ts->topics, &i, NULL, &value);) {
+        const struct kap_topic *t = value;
+        for (size_t k = 0; k < t->ndefined; k++)
+            if (t->defined[k].handler->type->each_collected)
+                clear_state(t->defined[k].handler);
+    }
+    kap_unlock(&ts->lock);
+}
+
 bool kap_topics_take_collected(struct kap_topics *ts, struct kap_str item, int64_t now_ns)
 {
     struct kap_reader r = { .in = item };
@@ -63,10 +83,8 @@ bool kap_topics_take_collected(struct kap_topics *ts, struct kap_str item, int64
         return false;
     struct kap_handler *h = kap_topics_handler(ts, topic, id);
     if (h && h->type->each_collected) {
-        if (is_first) {
-            h->type->state_close(h->state);
-            memset(h->state, 0, h->type->state_size);
-        }
+        if (is_first)
+            clear_state(h);
         kap_topics_run_internal(ts, h, ev, now_ns - (int64_t)age_ns);
     }
     kap_handler_unref(h);

@@ -1,6 +1,7 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/burst.h"
+#include "alerts/state/topics_collected.h"
 #include "base/duration.h"
 #include "base/expect.h"
 #include "base/map.h"
@@ -336,6 +337,7 @@ static void on_drain_timer(uv_timer_t *timer)
 void kap_alerts_detach(struct kap_alerts *a)
 {
     kap_delivery_detach(a->delivery);
+    kap_topics_drop_collected(a->topics);
     a->standing = ALERTS_REMOVED;
     kap_alerts_stay(a);
 }
