@@ -133,7 +133,8 @@ static void update_own_name(void *unused)
     struct addrinfo *found = NULL;
     char host[NI_MAXHOST] = "";
     gethostname(host, sizeof host - 1);
-    const char *name = !strchr(host, '.') && getaddrinfo(host, NULL, &hints, &found) == 0 ? found->ai_canonname : host;
+    const char *name = !strchr(host, '.') && getaddrinfo(host, NULL, &hints, &found) == 0 && found ? found->ai_canonname
+                                                                                                   : host;
     kap_lock(&lock);
     if (name && strchr(name, '.'))
         snprintf(own.name, sizeof own.name, "%s", name);

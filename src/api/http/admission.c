@@ -22,14 +22,14 @@ enum {
 
 struct kap_write_queue { /* exists while its database has writes */
     LIST_ENTRY(kap_write_queue) link;
-    TAILQ_HEAD(, kap_request) queued, pending; /* the oldest first */
+    TAILQ_HEAD(request_list, kap_request) queued, pending; /* the oldest first */
     size_t pending_bytes, tickets;
     size_t n;
     char database[];
 };
 
 struct kap_admission {
-    LIST_HEAD(, kap_write_queue) queues;
+    LIST_HEAD(queue_list, kap_write_queue) queues;
     uint64_t pass;
     int64_t pass_began_ns;
     unsigned readers, former_readers; /* unfinished bodies with data in this pass, and in the previous one */

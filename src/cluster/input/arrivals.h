@@ -22,8 +22,8 @@ struct kap_ticket { /* the points of one write; zeros: they get no numbers */
 
 struct kap_arrivals {
     struct kap_known *table;
-    LIST_HEAD(, kap_ticket) open; /* Their clients have no response yet. */
-    int64_t position_ns;          /* of the latest ticket */
+    LIST_HEAD(kap_tickets, kap_ticket) open; /* Their clients have no response yet. */
+    int64_t position_ns;                     /* of the latest ticket */
 };
 
 /* Whether this member has had one of the points. Closes the tickets with these points whose clients have left. */

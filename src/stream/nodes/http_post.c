@@ -227,7 +227,9 @@ static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row 
     size_t bytes;
     kap_arena_reset(s->arena);
     const bool plain = !s->row && kap_template_constant(s->url, &constant);
-    const struct kap_tvalue dot = plain ? (struct kap_tvalue){ 0 } : kap_t_row(s->arena, row);
+    struct kap_tvalue dot = { 0 };
+    if (!plain)
+        dot = kap_t_row(s->arena, row);
     if (make_body(s, row, dot, &body, &err) != KAP_OK ||
         kap_template_render(s->url, dot, s->arena, &url, &err) != KAP_OK) {
         kap_node_error(n, m->batch.begin.group, "failed to POST data: %s", err.msg);

@@ -247,7 +247,8 @@ void kap_sideload_apply_sources(int64_t after_ns, struct kap_str failures)
         }
         if (u->ndue == KAP_COUNT(u->due))
             kap_sideload_source_unref(u->due[--u->ndue].source);
-        u->due[u->ndue++] = (struct version){ KAP_STEAL(u->read), after_ns, now_ns };
+        u->due[u->ndue++] = (struct version){ u->read, after_ns, now_ns };
+        u->read = NULL;
         u->has_news = true;
     }
     kap_unlock(&lock);
