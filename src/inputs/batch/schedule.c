@@ -115,7 +115,8 @@ static void follow_set_back(struct asker *a, int64_t now_ns)
     if (a->set_backs == a->owner->set_backs || !a->queue)
         return;
     a->set_backs = a->owner->set_backs;
-    a->repeats_until_ns = KAP_MAX(a->repeats_until_ns, a->tick_ns);
+    /* Another replica may have noticed the step later, and asked for further ticks. */
+    a->repeats_until_ns = KAP_MAX(a->repeats_until_ns, KAP_MIN(a->tick_ns, INT64_MAX - SETTLED_NS) + SETTLED_NS);
     batch_plan_tick(a, KAP_MIN(now_ns, a->tick_ns - 1));
 }
 
