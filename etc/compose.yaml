@@ -16,6 +16,7 @@ x-member: &member
   build: {context: .., dockerfile: etc/Containerfile}
   restart: unless-stopped
   stop_grace_period: 60s
+  mem_reservation: 512m # for 300 hosts: see docs/start/install.md
   environment:
     KAPACITOR_CLUSTER_JOIN_0: kapacitor-0:9091
     KAPACITOR_CLUSTER_JOIN_1: kapacitor-1:9091

@@ -135,7 +135,8 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
           resources:
-            requests: {cpu: 500m, memory: 512Mi}
+            # For 300 hosts: see docs/start/install.md. With a memory limit, tasks refuse new groups before they reach it.
+            requests: {cpu: "1", memory: 512Mi}
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}
