@@ -157,7 +157,7 @@ struct kap_order {
     /* The loop's own. */
     uint64_t views;
     struct kap_random random;
-    TAILQ_HEAD(, order_write) proposed; /* the writes with a trailer */
+    TAILQ_HEAD(order_writes, order_write) proposed; /* the writes with a trailer */
     bool omits_trailers;
     bool has_all_responses;   /* The input log records a position from which it has all responses. */
     bool is_closed, is_alone; /* alone: it has no members, but writes from the time when it had */
