@@ -177,12 +177,12 @@ struct kap_order {
     pthread_cond_t has_items, has_room;
     struct order_item *items, *last_item;
     size_t item_bytes;
-    LIST_HEAD(, order_client) clients;            /* whose wait can be cancelled */
-    struct order_write *writes, *last_write;      /* for the loop */
-    size_t write_bytes;                           /* of all writes without an answer */
-    uint64_t looped, looped_answered;             /* writes with points of kapacitorLoopback */
-    bool is_posted, is_stopping, is_ended;        /* ended: writes are refused */
-    struct order_member members[KAP_MEMBERS_MAX]; /* the others */
+    LIST_HEAD(order_clients, order_client) clients; /* whose wait can be cancelled */
+    struct order_write *writes, *last_write;        /* for the loop */
+    size_t write_bytes;                             /* of all writes without an answer */
+    uint64_t looped, looped_answered;               /* writes with points of kapacitorLoopback */
+    bool is_posted, is_stopping, is_ended;          /* ended: writes are refused */
+    struct order_member members[KAP_MEMBERS_MAX];   /* the others */
     size_t nmembers;
     kap_uuid view[KAP_MEMBERS_MAX];
     size_t nview;
