@@ -28,6 +28,7 @@ JUDGED = {'rig.balancer': '1 --untimed', 'rig.subscription': '4 --untimed', 'rig
           'night.oncall': '100', 'night.restarts': '101 --without oncall',
           'site': 'short --hosts 60 --behind 200 --untimed'}
 QUIET_FILES = ('scenarios',)  # They use only the build without sanitizers.
+ALONE_PARTS = ('recovery.RateLimit',)  # The members must get enough processor time to exceed a rate.
 
 
 class Load(enum.Enum):
@@ -78,7 +79,7 @@ def end_to_end(b: Builds, variables: str, of_file: dict[str, str], sanitizes_all
     steps = []
     for part in parts:
         file = part['name'].split('.')[0]
-        load = Load.QUIET if file in QUIET_FILES else Load.WAITS
+        load = Load.ALONE if part['name'] in ALONE_PARTS else Load.QUIET if file in QUIET_FILES else Load.WAITS
         first = b.debug if load is Load.WAITS and (sanitizes_all or part is first_parts[file]) else b.release
         second = b.release if part['release'] else first
         needs = tuple(name for name, build in ((DEBUG, b.debug), (RELEASE, b.release)) if build in (first, second))

@@ -31,7 +31,7 @@ ALERT = """stream|from().measurement('m').groupBy('host')
     |alert().id('{{ index .Tags "host" }}').crit(lambda: "v" > 0).stateChangesOnly().post('%s')"""
 
 
-class Recovery(unittest.TestCase):
+class MembersWithATask(unittest.TestCase):
     def make(self, script, config='', names=('serverA', 'serverB'), build=BUILD):
         cluster = Cluster(build, names, config)
         self.addCleanup(cluster.__exit__, None, None, None)
@@ -87,6 +87,8 @@ class Recovery(unittest.TestCase):
             wait_for(f'{member.hostname} counts {n}', lambda m=member: count(m) >= n)
             self.assertEqual(count(member), n, member.hostname)
 
+
+class Recovery(MembersWithATask):
     def await_checkpoints(self, members=None):
         for member in members or self.members:
             wait_for('a checkpoint', (member.folder / 'data/checkpoints/t.checkpoint').exists)
@@ -931,10 +933,13 @@ class Recovery(unittest.TestCase):
         wait_delivered(self.members)
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'OK'), ('marker', 'CRITICAL')])
 
+
+class RateLimit(MembersWithATask):
     def test_input_beyond_the_rate_limit_is_counted(self):
         a, _ = self.make(COUNT, build=RELEASE)  # with sanitizers a cluster is slower than the limit
-        lines = 'other v=1\n' * 500000
-        wait_for('points are left out', lambda: a.write(lines, 'unread', 'r') or a.stats('kapacitor_input_log')['points_left_out'], 60)
+        lines = ''.join(f'other v=1 @{i:06}\n' for i in range(500000))  # Equal points would need a look-up each.
+        bodies = (lines.replace('@', str(n)) for n in range(1, 1000))
+        wait_for('points are left out', lambda: a.write(next(bodies), 'unread', 'r') or a.stats('kapacitor_input_log')['points_left_out'], 60)
         wait_for('they are counted', lambda: a.stats('kapacitor_handover')['points_not_journaled'])
         for member in self.members:  # not write(), which would read the large log
             member.write('\n'.join(f'm v=1 {t}' for t in range(1, 11)), 'd', 'r', 's')
