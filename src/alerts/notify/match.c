@@ -196,7 +196,7 @@ static const struct kap_value *field_of(const struct kap_event *ev, const struct
 static const struct kap_str *find_label(const struct kap_event *ev, const struct kap_sym *key)
 {
     if (ev->task.n && kap_str_is(kap_sym_str(key), "alertname"))
-        return &ev->task;
+        return kap_event_get_alertname(ev);
     const bool has_topic = kap_event_is_posted(ev) && !ev->published && !kap_str_is(ev->topic, KAP_POSTED_TOPIC);
     return has_topic && kap_str_is(kap_sym_str(key), "topic") ? &ev->topic : NULL;
 }

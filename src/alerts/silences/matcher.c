@@ -32,12 +32,12 @@ static enum own own_of(struct kap_str name)
 static struct kap_str own_label(const struct kap_event *ev, enum own i)
 {
     switch (i) {
-    case ALERTNAME: return ev->task.n || kap_event_is_posted(ev) ? ev->task : ev->topic;
+    case ALERTNAME: return ev->task.n || kap_event_is_posted(ev) ? *kap_event_get_alertname(ev) : ev->topic;
     case EVENT_ID:
     case ID: return ev->id;
     case EVENT_TOPIC:
     case TOPIC: return ev->topic;
-    case SEVERITY: return kap_event_is_posted(ev) ? KAP_STR("") : kap_str(severities[ev->level]);
+    case SEVERITY: return kap_event_has_labels(ev) ? KAP_STR("") : kap_str(severities[ev->level]);
     case LEVEL: return kap_str(severities[ev->level]);
     default: return KAP_STR("");
     }
@@ -52,9 +52,9 @@ static const struct kap_str *tag_of(const struct kap_event *ev, struct kap_str n
  * Their matchers spell out the name of the alert or of that topic. */
 static bool has_own_label(const struct kap_event *ev, enum own own, const struct kap_matcher *m)
 {
-    if (!kap_event_is_posted(ev) || (own != ID && !(own == TOPIC && kap_str_is(ev->topic, KAP_POSTED_TOPIC))))
+    if (!kap_event_has_labels(ev) || (own != ID && !(own == TOPIC && kap_str_is(ev->topic, KAP_POSTED_TOPIC))))
         return true;
-    const struct kap_str spelled = own == ID ? ev->task : ev->topic;
+    const struct kap_str spelled = own == ID ? *kap_event_get_alertname(ev) : ev->topic;
     return spelled.n && m->value.n && memmem(m->value.p, m->value.n, spelled.p, spelled.n);
 }
 
@@ -62,7 +62,7 @@ static struct kap_str label(const struct kap_event *ev, const struct kap_matcher
 {
     const struct kap_str name = m->name;
     const enum own own = own_of(name);
-    const struct kap_str *value = own == OWN || kap_event_is_posted(ev) ? tag_of(ev, name) : NULL;
+    const struct kap_str *value = own == OWN || kap_event_has_labels(ev) ? tag_of(ev, name) : NULL;
     if (!value && own != OWN && has_own_label(ev, own, m))
         return own_label(ev, own);
     if (!value && name.n > 4 && memcmp(name.p, "tag.", 4) == 0)
@@ -78,15 +78,15 @@ struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena)
 void kap_event_labels(const struct kap_event *ev, void (*fn)(void *ctx, struct kap_str name, struct kap_str value),
                       void *ctx)
 {
-    const bool is_posted = kap_event_is_posted(ev);
-    for (enum own i = ALERTNAME; i <= SEVERITY && !is_posted; i++)
+    const bool has_labels = kap_event_has_labels(ev);
+    for (enum own i = ALERTNAME; i <= SEVERITY && !has_labels; i++)
         fn(ctx, kap_str(own_labels[i]), own_label(ev, i));
-    if (is_posted && ev->task.n)
-        fn(ctx, kap_str(own_labels[ALERTNAME]), ev->task);
-    if (is_posted && !kap_str_is(ev->topic, KAP_POSTED_TOPIC))
+    if (has_labels && ev->task.n)
+        fn(ctx, kap_str(own_labels[ALERTNAME]), *kap_event_get_alertname(ev));
+    if (kap_event_is_posted(ev) && !kap_str_is(ev->topic, KAP_POSTED_TOPIC))
         fn(ctx, kap_str(own_labels[TOPIC]), ev->topic);
     for (uint32_t i = 0; ev->tags && i < ev->tags->n; i++)
-        if (is_posted || own_of(kap_sym_str(ev->tags->v[i].key)) == OWN)
+        if (has_labels || own_of(kap_sym_str(ev->tags->v[i].key)) == OWN)
             fn(ctx, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
 }
 

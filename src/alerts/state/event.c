@@ -143,8 +143,8 @@ void kap_event_json(const struct kap_event *ev, struct kap_json *j)
 /* --- binary form --- */
 
 /* Version 1 had no whole details. Version 3 equals 2, but marks events with `quiet`, so that older programs do not
- * process them as normal events. */
-enum { EVENT_VERSION = 2, EVENT_VERSION_QUIET = 3 };
+ * process them as normal events. Versions 4 and 5 are 2 and 3 with `from_labels`. */
+enum { EVENT_VERSION = 2, EVENT_VERSION_QUIET = 3, EVENT_VERSION_LABELS = 4, EVENT_VERSION_MAX = 5 };
 #define EVENT_SERIES 16384 /* events with more series are rejected when reading */
 
 enum { FLAG_RECOVERABLE = 1, FLAG_NO_EXTERNAL = 2, FLAG_REPLAYED = 4, FLAG_WHOLE_DETAILS = 8, PUBLISHED_SHIFT = 4 };
@@ -210,7 +210,7 @@ void kap_event_encode(const struct kap_event *ev, struct kap_buf *out)
     char *to = kap_buf_reserve(out, bytes_of(ev, strings, KAP_COUNT(strings)));
     if (!to)
         return;
-    *to++ = ev->quiet ? EVENT_VERSION_QUIET : EVENT_VERSION;
+    *to++ = (char)((ev->from_labels ? EVENT_VERSION_LABELS : EVENT_VERSION) + ev->quiet);
     for (size_t i = 0; i < nhead; i++)
         to = kap_put_str(to, strings[i]);
     to = kap_put_i64(to, ev->time_ns);
@@ -334,10 +334,11 @@ enum kap_status kap_event_decode(struct kap_str data, struct kap_event **ret, st
 {
     struct kap_reader r = { .in = data };
     const uint8_t version = kap_get_byte(&r, "version");
-    if (!r.bad && (version == 0 || version > EVENT_VERSION_QUIET))
+    if (!r.bad && (version == 0 || version > EVENT_VERSION_MAX))
         return kap_fail(err, KAP_EINVAL, "event: version %u is not known", version);
     struct kap_event *ev = kap_event_new();
-    ev->quiet = version == EVENT_VERSION_QUIET;
+    ev->quiet = version == EVENT_VERSION_QUIET || version == EVENT_VERSION_LABELS + 1;
+    ev->from_labels = version >= EVENT_VERSION_LABELS;
     get_head(&r, ev);
     get_body(&r, ev);
     if (!r.bad && r.in.n)
@@ -355,7 +356,7 @@ bool kap_event_packed_topic(struct kap_str data, struct kap_str *ret)
     struct kap_reader r = { .in = data };
     const uint8_t version = kap_get_byte(&r, "version");
     *ret = kap_get_bytes(&r, "text");
-    return !r.bad && version != 0 && version <= EVENT_VERSION_QUIET;
+    return !r.bad && version != 0 && version <= EVENT_VERSION_MAX;
 }
 
 bool kap_event_packed_run(struct kap_str data, struct kap_str *ret)
@@ -365,7 +366,7 @@ bool kap_event_packed_run(struct kap_str data, struct kap_str *ret)
     for (int i = 0; i < 3; i++) /* topic, task, node */
         (void)kap_get_bytes(&r, "text");
     *ret = kap_get_bytes(&r, "text");
-    return !r.bad && version != 0 && version <= EVENT_VERSION_QUIET;
+    return !r.bad && version != 0 && version <= EVENT_VERSION_MAX;
 }
 
 static uint64_t get_up_to_sequence(struct kap_reader *r)
@@ -433,6 +434,6 @@ bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_of *who)
     const uint8_t version = kap_get_byte(&r, "version");
     for (int i = 0; i < TEXTS; i++)
         texts[i] = kap_get_bytes(&r, "text");
-    return !r.bad && version != 0 && version <= EVENT_VERSION_QUIET && is_or_unknown(texts[TASK], who->task) &&
+    return !r.bad && version != 0 && version <= EVENT_VERSION_MAX && is_or_unknown(texts[TASK], who->task) &&
            is_or_unknown(texts[GROUP], who->group);
 }

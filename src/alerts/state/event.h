@@ -69,6 +69,7 @@ struct kap_event {
     bool tells_changes;
     bool no_external; /* update state, run only publish and aggregate */
     bool quiet;       /* a recovery without notification: update state, run only publish, which passes the flag on */
+    bool from_labels; /* of alert().fromLabels() */
     bool is_forced;   /* an end that the alert table has made, and not the node. Not in the binary form */
     /* The number of topics that it was published through. `previous` is the level of the last one if this topic has no
      * state of the ID yet. */
@@ -92,6 +93,17 @@ struct kap_event {
 static inline bool kap_event_is_posted(const struct kap_event *ev)
 {
     return kap_str_is(ev->node, KAP_POSTED_RUN);
+}
+
+/* It has labels and annotations of its own, as Prometheus' alerts do: see alerts/state/labels.h. */
+static inline bool kap_event_has_labels(const struct kap_event *ev)
+{
+    return ev->from_labels || kap_event_is_posted(ev);
+}
+
+static inline const struct kap_str *kap_event_get_alertname(const struct kap_event *ev)
+{
+    return ev->from_labels ? &ev->name : &ev->task;
 }
 
 /* "main:TASK:alert2", the topic of an alert node's own handlers. */

@@ -8,6 +8,7 @@ sources += files(
     'event_pool.c',
     'filter.c',
     'inhibitors.c',
+    'labels.c',
     'list.c',
     'merge.c',
     'occurrence.c',

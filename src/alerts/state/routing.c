@@ -112,7 +112,7 @@ bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_occurrence *o,
     struct kap_event *ev = kap_row_event(o, kap_row_shown_bytes(ts, o));
     const struct kap_occurrence *row;
     ev->level = o->level;
-    bool is_unmatched = !ev->no_external && (o->level == KAP_LEVEL_CRITICAL || !kap_event_is_posted(ev));
+    bool is_unmatched = !ev->no_external && (o->level == KAP_LEVEL_CRITICAL || !kap_event_has_labels(ev));
     for (size_t at = 0; is_unmatched && (row = kap_row_next_of_alert(ts, o, &at));)
         is_unmatched = row->level == KAP_LEVEL_OK ||
                        !(kap_topic_is_anonymous(kap_sym_str(row->topic->name)) || has_receiver(row, ev, row == o));

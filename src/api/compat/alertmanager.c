@@ -197,7 +197,7 @@ static void write_status(const struct query *q, const struct kap_event *ev, stru
 static void write_alert(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
     kap_json_object(j);
-    if (kap_event_is_posted(ev)) {
+    if (kap_event_has_labels(ev)) {
         kap_posted_alert_json(ev, j);
     } else {
         kap_alertmanager_time(j, "updatedAt", ev->time_ns);

@@ -2,6 +2,7 @@
  * becomes an event of the topic that its label `topic` names. The leader applies it to the alert table. */
 #include "api/compat/alertmanager.h"
 
+#include "alerts/state/labels.h"
 #include "alerts/state/topics.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
@@ -15,21 +16,6 @@
 #include <jansson.h>
 
 /* --- what it says --- */
-
-static enum kap_level level_of(struct kap_str severity)
-{
-    static const struct {
-        const char *name;
-        enum kap_level level;
-    } known[] = {
-        { "warning", KAP_LEVEL_WARNING },    { "warn", KAP_LEVEL_WARNING }, { "info", KAP_LEVEL_INFO },
-        { "informational", KAP_LEVEL_INFO }, { "notice", KAP_LEVEL_INFO },  { "none", KAP_LEVEL_INFO },
-    };
-    for (size_t i = 0; i < KAP_COUNT(known); i++)
-        if (kap_str_is_nocase(severity, known[i].name))
-            return known[i].level;
-    return KAP_LEVEL_CRITICAL; /* no severity, or an unknown one */
-}
 
 static int by_name(const void *a, const void *b)
 {
@@ -52,7 +38,7 @@ static size_t names_of(json_t *object, bool with_empty, struct kap_arena *arena,
     return n;
 }
 
-/* DiskFull{host="web1",severity="critical"}: its labels are what an alert is known by. The label "topic" is a tag, unless it names another topic than the usual one and the event is in that. */
+/* The label "topic" is a tag, unless it names another topic than the usual one and the event is in that. */
 static void set_labels(struct kap_event *ev, json_t *labels)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 }, group = { 0 };
@@ -67,14 +53,12 @@ static void set_labels(struct kap_event *ev, json_t *labels)
         tags[ntags++] = (struct kap_tag){ kap_sym(name), value };
         if (kap_str_is(name, "topic") && kap_str_eq(value, ev->topic))
             continue;
-        kap_buf_addf(&id, "%s%s=", id.n ? "," : "{", names[i]);
-        kap_buf_addq(&id, value);
         kap_buf_addf(&group, "%s%s=%.*s", group.n ? "," : "", names[i], KAP_STR_ARG(value));
     }
     kap_tags_unref(ev->tags);
     ev->tags = kap_tags_new(tags, ntags);
-    ev->id = kap_str(kap_arena_printf(ev->arena, "%.*s%.*s%s", KAP_STR_ARG(ev->task), KAP_STR_ARG(kap_buf_str(&id)),
-                                      id.n ? "}" : ""));
+    kap_labels_write_id(ev->task, ev->tags, ev->topic, &id);
+    ev->id = kap_arena_str(ev->arena, kap_buf_str(&id));
     ev->group = kap_arena_str(ev->arena, group.n ? kap_buf_str(&group) : KAP_STR("nil"));
 }
 
@@ -100,22 +84,6 @@ static void set_fields(struct kap_event *ev, json_t *alert)
                                  .fields = ev->fields };
     ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);
     ev->rows[ev->nrows++] = kap_row_from_point(&p);
-}
-
-static struct kap_str first_of(json_t *annotations, const char *const *names)
-{
-    struct kap_str text = KAP_STR("");
-    for (; *names && text.n == 0; names++)
-        text = kap_json_get_str(annotations, *names);
-    return text;
-}
-
-static void set_texts(struct kap_event *ev, json_t *annotations)
-{
-    static const char *const titles[] = { "summary", "message", "title", "description", NULL };
-    const struct kap_str title = first_of(annotations, titles);
-    ev->message = kap_arena_str(ev->arena, title.n ? title : ev->id);
-    ev->details = kap_arena_str(ev->arena, kap_json_get_str(annotations, "description"));
 }
 
 /* --- one alert --- */
@@ -211,11 +179,11 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
     ev->task = ev->name = kap_arena_str(ev->arena, alertname);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
     ev->category = KAP_STR("");
-    ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : level_of(kap_json_get_str(labels, "severity"));
     ev->recoverable = ev->tells_changes = true;
     set_place(api, ev, labels);
+    ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : kap_labels_get_level(ev->tags);
     set_fields(ev, alert);
-    set_texts(ev, json_object_get(alert, "annotations"));
+    kap_labels_set_texts(ev);
     return KAP_OK;
 }
 
