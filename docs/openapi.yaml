@@ -4366,6 +4366,16 @@ components:
         kind: {type: string}
         match: {type: string, description: A lambda over the event.}
         options: {type: object, nullable: true}
+        group: {$ref: '#/components/schemas/HandlerGroup'}
+        title: {type: string, description: A template with Alertmanager's data.}
+        text: {type: string, description: A template with Alertmanager's data.}
+    HandlerGroup:
+      type: object
+      description: One message for all alerts with equal labels. Requests may also have durations like "30s".
+      properties:
+        by: {type: array, items: {type: string}, description: 'Names of labels, or only "..." for all.'}
+        wait: {type: integer, description: Nanoseconds before the first message.}
+        interval: {type: integer, description: Nanoseconds between messages.}
     Handler:
       type: object
       required: [link, id, kind, options, match]
@@ -4377,6 +4387,9 @@ components:
         match: {type: string}
         always-end: {type: boolean}
         fallback: {type: boolean}
+        group: {$ref: '#/components/schemas/HandlerGroup'}
+        title: {type: string, description: A template with Alertmanager's data.}
+        text: {type: string, description: A template with Alertmanager's data.}
     JsonPatch:
       type: array
       items:

@@ -385,7 +385,24 @@ static void take_list(struct definitions *all, enum definition_kind kind, const 
 
 static const char *const handler_members[] = { "topic",      "id",       "kind",  "match", "options", "concurrency",
                                                "rate-limit", "deliver",  "hours", "zone",  "repeat",  "ignore-silences",
-                                               "always-end", "fallback", NULL };
+                                               "always-end", "fallback", "group", "title", "text",    NULL };
+
+/* Replaces nanoseconds by a text like "5m". */
+static void spell_duration(json_t *object, const char *key)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const json_t *ns = json_object_get(object, key);
+    if (!json_is_integer(ns))
+        return;
+    kap_duration_format_influx(&text, json_integer_value(ns));
+    json_object_set_new(object, key, json_string(text.p));
+}
+
+static void spell_group_times(const json_t *handler)
+{
+    spell_duration(json_object_get(handler, "group"), "wait");
+    spell_duration(json_object_get(handler, "group"), "interval");
+}
 
 static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
@@ -403,7 +420,10 @@ static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *
         kap_client_escape(&path, topic);
         kap_buf_adds(&path, "/handlers");
         st = kap_client_json(c, "GET", path.p, NULL, &handlers, err);
-        take_list(all, DEFINITION_HANDLER, json_object_get(handlers, "handlers"), topic, handler_members);
+        const json_t *defined = json_object_get(handlers, "handlers");
+        for (size_t k = 0; k < json_array_size(defined); k++)
+            spell_group_times(json_array_get(defined, k));
+        take_list(all, DEFINITION_HANDLER, defined, topic, handler_members);
         json_decref(handlers);
     }
     json_decref(topics);
@@ -685,10 +705,8 @@ static json_t *normalise_handler(const json_t *body)
     kap_json_tree_init(&j, &tree);
     kap_handler_spec_json(&spec, &j);
     json_t *normal = kap_json_tree_done(&j);
-    KAP_AUTO_BUF struct kap_buf repeat = { 0 };
-    kap_duration_format_influx(&repeat, spec.rules.repeat_ns);
-    if (spec.rules.repeat_ns)
-        json_object_set_new(normal, "repeat", json_string(repeat.p));
+    spell_duration(normal, "repeat");
+    spell_group_times(normal);
     kap_handler_spec_done(&spec);
     return normal;
 }

@@ -492,6 +492,19 @@ void kap_format_topic(const json_t *topic, const json_t *events, const json_t *h
     event_table(events, out);
 }
 
+/* "by [alertname, site], wait 30s, interval 5m" */
+static void add_handler_group(const json_t *group, struct kap_buf *out)
+{
+    const json_t *by = json_object_get(group, "by");
+    kap_buf_adds(out, "by [");
+    for (size_t i = 0; i < json_array_size(by); i++)
+        kap_buf_addf(out, "%s%s", i ? ", " : "", kap_json_text(json_array_get(by, i)).p);
+    kap_buf_adds(out, "], wait ");
+    kap_duration_format_influx(out, kap_json_get_int(group, "wait"));
+    kap_buf_adds(out, ", interval ");
+    kap_duration_format_influx(out, kap_json_get_int(group, "interval"));
+}
+
 /* The settings that Kapacitor 1.x lacks have a line only if they are set. */
 static void add_handler_settings(const json_t *handler, struct kap_buf *out)
 {
@@ -503,12 +516,17 @@ static void add_handler_settings(const json_t *handler, struct kap_buf *out)
                                                { "always-end", "Always end" },
                                                { "ignore-silences", "Ignore silences" },
                                                { "concurrency", "Concurrency" },
-                                               { "rate-limit", "Rate limit" } };
+                                               { "rate-limit", "Rate limit" },
+                                               { "group", "Group" },
+                                               { "title", "Title" },
+                                               { "text", "Text" } };
     for (size_t i = 0; i < KAP_COUNT(settings); i++) {
         const json_t *v = json_object_get(handler, settings[i][0]);
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         if (strcmp(settings[i][0], "repeat") == 0)
             kap_duration_format_influx(&text, json_integer_value(v));
+        else if (strcmp(settings[i][0], "group") == 0)
+            add_handler_group(v, &text);
         else if (json_is_number(v))
             kap_buf_addf(&text, "%g", json_number_value(v));
         else

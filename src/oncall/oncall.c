@@ -55,6 +55,8 @@ static enum kap_status make_handler(const struct kap_oncall *o, struct person *p
         spec.rules.deliver = KAP_DELIVER_NEWEST;
     if (spec.rules.is_fallback)
         return kap_fail(err, KAP_EINVAL, "only a handler of a topic can be a fallback");
+    if (spec.rules.group.interval_ns || spec.title || spec.text)
+        return kap_fail(err, KAP_EINVAL, "only a handler of a topic can have a group, a title or a text");
     if (o)
         kap_topics_env(o->opts.topics, type, &env);
     return kap_handler_new(type, &spec, o ? &env : NULL, &c->handler, err);

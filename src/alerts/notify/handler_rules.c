@@ -80,14 +80,72 @@ static enum kap_status read_fallback(struct kap_handler_rules *r, const json_t *
     return read_flag("fallback", v, &r->is_fallback, err);
 }
 
-const char *const kap_handler_rule_names[] = { "deliver",         "hours",      "zone",     "repeat",
-                                               "ignore-silences", "always-end", "fallback", NULL };
+static enum kap_status read_group_labels(struct kap_grouping *g, const json_t *v, struct kap_error *err)
+{
+    if (!json_is_array(v) || json_array_size(v) > KAP_GROUP_LABELS)
+        return kap_fail(err, KAP_EINVAL, "must be a list of at most %d labels, like [alertname, site]",
+                        KAP_GROUP_LABELS);
+    g->nby = 0;
+    for (size_t i = 0; i < json_array_size(v); i++) {
+        const struct kap_str name = kap_str_trim(kap_json_text(json_array_get(v, i)));
+        if (name.n == 0)
+            return kap_fail(err, KAP_EINVAL, "element %zu must be the name of a label", i + 1);
+        g->by_all = kap_str_is(name, "...");
+        if (g->by_all && json_array_size(v) > 1)
+            return kap_fail(err, KAP_EINVAL, "\"...\" means all labels, and must be the only element");
+        if (!g->by_all)
+            g->by[g->nby++] = kap_sym(name);
+    }
+    return KAP_OK;
+}
+
+/* A small number is refused, as its writer means seconds. */
+static enum kap_status read_group_time(const json_t *v, int64_t least_ns, int64_t *ret_ns, struct kap_error *err)
+{
+    *ret_ns = json_is_integer(v) ? json_integer_value(v) : -1;
+    if (json_is_string(v))
+        KAP_TRY(kap_parse_typed_duration(kap_json_text(v), ret_ns, err));
+    if (*ret_ns < least_ns || (*ret_ns && *ret_ns < KAP_MS) || *ret_ns > 3650 * (24 * KAP_HOUR))
+        return kap_fail(err, KAP_EINVAL, "must be a duration from %ds to 3650d, like \"30s\"", (int)(least_ns / KAP_S));
+    return KAP_OK;
+}
+
+static enum kap_status read_group_member(struct kap_grouping *g, const char *key, const json_t *v,
+                                         struct kap_error *err)
+{
+    if (strcasecmp(key, "by") == 0)
+        return read_group_labels(g, v, err);
+    if (strcasecmp(key, "wait") == 0)
+        return read_group_time(v, 0, &g->wait_ns, err);
+    if (strcasecmp(key, "interval") == 0)
+        return read_group_time(v, KAP_S, &g->interval_ns, err);
+    return kap_fail(err, KAP_EINVAL, "unknown member; a group has \"by\", \"wait\" and \"interval\"");
+}
+
+static enum kap_status read_group(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    const char *key;
+    json_t *member, *object = (json_t *)(uintptr_t)v;
+    if (!json_is_object(v))
+        return kap_fail(err, KAP_EINVAL,
+                        "handler spec: \"group\" must be an object like {by: [alertname], wait: 30s, interval: 5m}");
+    r->group = (struct kap_grouping){ .wait_ns = 30 * KAP_S, .interval_ns = 5 * KAP_MINUTE };
+    json_object_foreach(object, key, member)
+    {
+        if (!json_is_null(member) && read_group_member(&r->group, key, member, err) != KAP_OK)
+            return kap_wrap(err, "handler spec: \"group\": \"%s\"", key);
+    }
+    return KAP_OK;
+}
+
+const char *const kap_handler_rule_names[] = { "deliver",    "hours",    "zone",  "repeat", "ignore-silences",
+                                               "always-end", "fallback", "group", NULL };
 
 bool kap_handler_rule_read(struct kap_handler_rules *r, const char *key, const json_t *v, enum kap_status *status,
                            struct kap_error *err)
 {
     static enum kap_status (*const readers[])(struct kap_handler_rules *, const json_t *, struct kap_error *) = {
-        read_deliver, read_hours, read_zone, read_repeat, read_silences, read_end, read_fallback
+        read_deliver, read_hours, read_zone, read_repeat, read_silences, read_end, read_fallback, read_group
     };
     for (size_t i = 0; kap_handler_rule_names[i]; i++)
         if (strcasecmp(key, kap_handler_rule_names[i]) == 0) {
@@ -109,6 +167,22 @@ static void hours_json(const struct kap_handler_rules *r, struct kap_json *j)
     kap_json_array_end(j);
 }
 
+static void write_group(const struct kap_grouping *g, struct kap_json *j)
+{
+    kap_json_key(j, "group");
+    kap_json_object(j);
+    kap_json_key(j, "by");
+    kap_json_array(j);
+    if (g->by_all)
+        kap_json_cstr(j, "...");
+    for (size_t i = 0; i < g->nby; i++)
+        kap_json_str(j, kap_sym_str(g->by[i]));
+    kap_json_array_end(j);
+    kap_json_member_i64(j, "wait", g->wait_ns);
+    kap_json_member_i64(j, "interval", g->interval_ns);
+    kap_json_object_end(j);
+}
+
 void kap_handler_rules_json(const struct kap_handler_rules *r, struct kap_json *j)
 {
     if (r->deliver != KAP_DELIVER_BY_KIND)
@@ -119,6 +193,8 @@ void kap_handler_rules_json(const struct kap_handler_rules *r, struct kap_json *
         kap_json_member_cstr(j, "zone", r->zone);
     if (r->repeat_ns)
         kap_json_member_i64(j, "repeat", r->repeat_ns);
+    if (r->group.interval_ns)
+        write_group(&r->group, j);
     if (r->ignores_silences)
         kap_json_member_bool(j, "ignore-silences", true);
     if (r->is_fallback)

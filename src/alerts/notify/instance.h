@@ -10,6 +10,8 @@
 #include "alerts/notify/spec.h"
 #include "lang/pipeline/graph.h"
 
+struct kap_template;
+
 struct kap_destination { /* see alerts/notify/destination.h */
     uint64_t address;    /* a hash of the kind and of the options that say who is notified */
     /* Of contacts and of handlers with `deliver: incident`, the *pinned* ones: kind and options as JSON. Else NULL. */
@@ -29,16 +31,22 @@ struct kap_handler {
     unsigned concurrency;    /* attempts at a time; 0: the dispatcher's limit */
     double rate_limit;       /* attempts in a second; 0: none */
     struct kap_handler_rules rules;
-    bool varies;             /* options are templates, so they may differ between events */
-    struct kap_tz *zone;     /* of the rules' hours */
-    void *state;             /* internal handlers; NULL otherwise */
-    int64_t tick_ns;         /* when to call tick(); 0: never */
-    bool is_waiting;         /* its registry lists it for that call */
-    struct kap_arena *arena; /* of the options; NULL: they are in the graph */
-    struct kap_graph *graph; /* of an inline handler; NULL */
-    bool disabled;           /* kap_handler_env.disabled */
-    _Atomic bool retired;    /* no longer defined: see alerts/notify/retired.h */
+    struct kap_template *title, *text; /* NULL: it has none */
+    bool varies;                       /* options are templates, so they may differ between events */
+    struct kap_tz *zone;               /* of the rules' hours */
+    void *state;                       /* internal handlers; NULL otherwise */
+    int64_t tick_ns;                   /* when to call tick(); 0: never */
+    bool is_waiting;                   /* its registry lists it for that call */
+    struct kap_arena *arena;           /* of the options; NULL: they are in the graph */
+    struct kap_graph *graph;           /* of an inline handler; NULL */
+    bool disabled;                     /* kap_handler_env.disabled */
+    _Atomic bool retired;              /* no longer defined: see alerts/notify/retired.h */
 };
+
+static inline bool kap_handler_has_groups(const struct kap_handler *h)
+{
+    return h->rules.group.interval_ns > 0;
+}
 
 /* `env` NULL: the handler is only validated, and the configuration is taken to have what its options name. */
 enum kap_status kap_handler_new(const struct kap_handler_type *type, const struct kap_handler_spec *spec,

@@ -13,6 +13,8 @@ void kap_handler_spec_done(struct kap_handler_spec *s)
     kap_free(s->id);
     kap_free(s->kind);
     kap_free(s->match);
+    kap_free(s->title);
+    kap_free(s->text);
     json_decref(s->options);
     *s = (struct kap_handler_spec){ 0 };
 }
@@ -54,10 +56,10 @@ static enum kap_status read_limit(struct kap_handler_spec *s, const char *key, c
 
 static enum kap_status read_member(struct kap_handler_spec *s, const char *key, json_t *v, struct kap_error *err)
 {
-    static const char *const known[] = { "id",          "topic",           "kind",       "match",   "options",
-                                         "concurrency", "rate-limit",      "deliver",    "hours",   "zone",
-                                         "repeat",      "ignore-silences", "always-end", "fallback" };
-    char **const texts[] = { &s->id, &s->topic, &s->kind, &s->match };
+    static const char *const known[] = { "id",      "topic",           "kind",       "match",    "title", "text",
+                                         "options", "concurrency",     "rate-limit", "deliver",  "hours", "zone",
+                                         "repeat",  "ignore-silences", "always-end", "fallback", "group" };
+    char **const texts[] = { &s->id, &s->topic, &s->kind, &s->match, &s->title, &s->text };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         if (strcasecmp(key, known[i]) == 0)
             return text_member(key, v, texts[i], err);
@@ -202,6 +204,10 @@ void kap_handler_spec_json(const struct kap_handler_spec *s, struct kap_json *j)
     if (s->rate_limit > 0)
         kap_json_member_f64(j, "rate-limit", s->rate_limit);
     kap_handler_rules_json(&s->rules, j);
+    if (kap_str(s->title).n)
+        kap_json_member_cstr(j, "title", s->title);
+    if (kap_str(s->text).n)
+        kap_json_member_cstr(j, "text", s->text);
     kap_json_object_end(j);
 }
 

@@ -14,6 +14,7 @@
 
 struct kap_handler_spec {
     char *topic, *id, *kind, *match; /* never NULL once read */
+    char *title, *text;              /* templates (alerts/notify/group_data.h); NULL or empty: none */
     json_t *options;                 /* object, or null */
     unsigned concurrency;            /* attempts at a time; 0: the dispatcher's limit */
     double rate_limit;               /* attempts per second; 0: none */

@@ -82,6 +82,8 @@ struct kap_event {
     size_t nfields;
     struct kap_row **rows; /* data: the series */
     size_t nrows;
+    /* While it is sent to a handler with `group`, `title` or `text` (alerts/notify/group_data.h); else NULL. */
+    const struct kap_group_data *group_data;
     struct kap_arena *arena; /* owns everything, including the event itself */
     struct kap_str packed;   /* its binary form, while a caller holds that; else empty */
 };

@@ -101,6 +101,8 @@ static struct kap_handler_spec copy_spec(const struct kap_handler_spec *s)
         .id = kap_strdup(s->id),
         .kind = kap_strdup(s->kind),
         .match = kap_strdup(s->match),
+        .title = s->title ? kap_strdup(s->title) : NULL,
+        .text = s->text ? kap_strdup(s->text) : NULL,
         .options = json_deep_copy(s->options),
         .concurrency = s->concurrency,
         .rate_limit = s->rate_limit,

@@ -93,6 +93,7 @@ static bool same_handler(const struct kap_handler_spec *a, const struct kap_hand
 {
     return strcmp(a->kind, b->kind) == 0 && strcmp(a->match, b->match) == 0 && a->concurrency == b->concurrency &&
            a->rate_limit == b->rate_limit && same_rules(&a->rules, &b->rules) &&
+           kap_str_eq(kap_str(a->title), kap_str(b->title)) && kap_str_eq(kap_str(a->text), kap_str(b->text)) &&
            (json_equal(a->options, b->options) ||
             (json_object_size(a->options) == 0 && json_object_size(b->options) == 0));
 }
