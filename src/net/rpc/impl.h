@@ -19,6 +19,7 @@ enum {
 };
 #define KAP_RPC_DIAL_MIN_NS (100 * KAP_MS)
 #define KAP_RPC_DIAL_MAX_NS (2 * KAP_S)
+#define KAP_RPC_PART_NS (500 * KAP_MS)        /* for which a second connection to a member stays open without calls */
 #define KAP_RPC_DIAL_SECOND_NS (200 * KAP_MS) /* the larger ID lets the smaller one dial first */
 
 struct conn {

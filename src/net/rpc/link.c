@@ -3,7 +3,6 @@
 #include "base/version.h"
 #include "net/rpc/tls.h"
 
-#define PART_NS (500 * KAP_MS)
 #define DIAL_ANEW_NS (250 * KAP_MS) /* a connection that can be had is there by then */
 
 /* ---- links ---- */
@@ -39,7 +38,7 @@ static void unlink_conn(struct conn *c)
 static void part_later(struct conn *c)
 {
     c->queued_close = true;
-    c->part_at = kap_rpc_now_ns() + PART_NS;
+    c->part_at = kap_rpc_now_ns() + KAP_RPC_PART_NS;
 }
 
 /* Only what the member itself says counts: the connection has proved its key. */

@@ -33,7 +33,7 @@ static void check_conn(struct kap_rpc_net *net, struct conn *c, int64_t now)
             kap_rpc_conn_close(c, false, "no connection in time");
     } else if (!c->heard_hello && now - c->opened_ns > HELLO_NS) {
         kap_rpc_conn_close(c, false, "no hello in time");
-    } else if (c->queued_close && c->part_at <= now && !kap_rpc_next_call_of(net, c)) {
+    } else if (c->queued_close && c->part_at <= now && !c->unanswered && !kap_rpc_next_call_of(net, c)) {
         kap_rpc_conn_part(c, "not needed any more");
     } else if (c->dialling && c->heard_hello && !c->link && now - c->opened_ns > NOT_ADMITTED_NS) {
         kap_rpc_conn_part(c, "not admitted as a member");
@@ -52,8 +52,10 @@ static void forgive_pause(struct kap_rpc_net *net, int64_t now)
 {
     const int64_t paused = now - net->ticked_ns - TICK_MS * KAP_MS;
     if (net->ticked_ns > 0 && paused > TICK_MS * KAP_MS)
-        for (struct conn *c = net->conns; c; c = c->next)
+        for (struct conn *c = net->conns; c; c = c->next) {
             c->heard_ns += KAP_MIN(paused, now - c->heard_ns);
+            c->part_at += c->part_at ? paused : 0;
+        }
     net->ticked_ns = now;
 }
 
@@ -352,6 +354,8 @@ void kap_rpc_net_reply(struct kap_rpc_net *net, uint64_t number, enum kap_status
     if (!in)
         return;
     in->conn->unanswered--;
+    if (in->conn->part_at) /* The response needs time to leave. */
+        in->conn->part_at = kap_rpc_now_ns() + KAP_RPC_PART_NS;
     if (status == KAP_OK && bytes.n <= KAP_RPC_FRAME_BYTES)
         kap_rpc_conn_send(in->conn, KAP_RPC_ANSWER, KAP_RPC_NONE, in->id, bytes);
     else

@@ -30,6 +30,7 @@ struct node {
     enum kap_status status;
     char answer[KAP_ERROR_BYTES];
     bool answered, mute, refuse;
+    uint64_t call; /* the latest request */
     int hellos;
     size_t heard_key;
     char answer_key[KAP_KEY_BYTES];
@@ -64,6 +65,7 @@ static void on_request(void *ctx, struct kap_str from, enum kap_rpc_channel chan
     struct node *n = ctx;
     struct kap_error err;
     n->requests++;
+    n->call = call;
     if (n->mute)
         return;
     if (bytes.n && bytes.p[0] == '!')
@@ -238,6 +240,45 @@ TEST_WITH(test_members_link_and_talk, set_up, tear_down)
         run_for(1);
     assert_false(b.linked);
     kap_rpc_net_close(b.net);
+}
+
+/* The preferred connection is that which `a` dials. It waits in the queue of a listener that nobody serves, and is passed on later. */
+TEST_WITH(test_a_call_outlives_the_replacement_of_its_connection, set_up, tear_down)
+{
+    static struct node a, b;
+    node_open(&a, 0, cluster);
+    node_open(&b, 1, cluster);
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    const int listener = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(bind(listener, (struct sockaddr *)&at, sizeof at), 0);
+    assert_int_equal(listen(listener, 1), 0);
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&at, &(socklen_t){ sizeof at }), 0);
+    KAP_AUTO_FREE char *address = kap_asprintf("127.0.0.1:%d", ntohs(at.sin_port));
+    kap_rpc_net_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), kap_str(address), kap_tls_key(b.tls) }, 1);
+    know(&b, &a);
+    run_until(&a.linked);
+    run_until(&b.linked);
+    a.mute = true;
+    kap_rpc_net_call(b.net, kap_str(ids[0]), KAP_RPC_CATALOG, KAP_STR("slow"), KAP_HOUR, on_answer, &b);
+
+    const int ends[] = { accept(listener, NULL, NULL), socket(AF_INET, SOCK_STREAM, 0) };
+    at.sin_port = htons((uint16_t)kap_rpc_net_port(b.net));
+    assert_int_equal(connect(ends[1], (struct sockaddr *)&at, sizeof at), 0);
+    for (int i = 0; i < 1000; i++) {
+        char bytes[4096];
+        const ssize_t n = recv(ends[i % 2], bytes, sizeof bytes, MSG_DONTWAIT);
+        if (n > 0)
+            (void)send(ends[1 - i % 2], bytes, (size_t)n, MSG_NOSIGNAL);
+        run_for(1);
+    }
+    kap_rpc_net_reply(a.net, a.call, KAP_OK, KAP_STR("done"), NULL);
+    run_until(&b.answered);
+    assert_string_equal(b.answer, "done");
+    kap_rpc_net_close(a.net);
+    kap_rpc_net_close(b.net);
+    close(ends[0]);
+    close(ends[1]);
+    close(listener);
 }
 
 TEST_WITH(test_large_messages_arrive_whole, set_up, tear_down)
