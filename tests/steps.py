@@ -153,8 +153,8 @@ def soak(b: Builds, seed: int) -> list[Step]:
               'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',
               # A task changes while it moves, and beside a broken connection; a batch task continues without a state; a member
-              # is removed while an `aggregate` handler collects.
-              'twin.failed': '26210008 26210009 26210029 31002'}
+              # is removed while an `aggregate` handler collects; a task changes on the losing side of a partition.
+              'twin.failed': '26210008 26210009 26210029 31002 32004'}
     return [make_release_step(b),
             Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
             *(Step(name, Load.COMPUTES, command, (RELEASE,)) for name, command in computing.items()),

@@ -233,9 +233,9 @@ static void deleted(void *ctx, struct kap_str id, int64_t run_ns)
     kap_alerts_forget_task(d->alerts, id, run_ns);
 }
 
-static bool changes_together(void *ctx)
+static bool has_all_input(void *ctx)
 {
-    return kap_handover_is_in_step(((const struct kap_daemon *)ctx)->handover);
+    return kap_handover_has_all_input(((const struct kap_daemon *)ctx)->handover);
 }
 
 static bool keeps_copies(void *ctx)
@@ -339,7 +339,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->saved = saved;
     ret->position = position;
     ret->deleted = deleted;
-    ret->in_step = changes_together;
+    ret->in_step = has_all_input;
     ret->are_divided = are_divided;
     ret->changes = changes;
     ret->reloads = reloads;

@@ -107,7 +107,8 @@ void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member);
 /* Another member on which a task runs. Any thread but the loop's. */
 bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, kap_uuid ret_member);
 /* See kap_tasks_options.in_step and .changes. kap_handover_changed() lets the input continue. */
-bool kap_handover_is_in_step(struct kap_handover *h);
+bool kap_handover_has_all_input(struct kap_handover *h);
+bool kap_handover_is_in_step(struct kap_handover *h); /* It also reaches another member. */
 void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns);
 void kap_handover_changed(struct kap_handover *h);
 /* On the thread that passes entries to the engine: returns when the task that changes to this run has stopped. */

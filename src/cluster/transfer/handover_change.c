@@ -12,9 +12,16 @@
 #define ENTRY_NS (2 * KAP_S)       /* for the entry */
 #define ACCEPTED_NS (150 * KAP_MS) /* for the last events of the others to be offered to the leader, and accepted */
 
+/* At the end of a partition, the other side's changes arrive before its members count as alive. A replica must keep its state then:
+ * the merge decides which side gives it up. */
+bool kap_handover_has_all_input(struct kap_handover *h)
+{
+    return h->opts.feed.in_step(h->opts.feed.ctx, KAP_STR(""));
+}
+
 bool kap_handover_is_in_step(struct kap_handover *h)
 {
-    return handover_somebody_stays(h) && h->opts.feed.in_step(h->opts.feed.ctx, KAP_STR(""));
+    return handover_somebody_stays(h) && kap_handover_has_all_input(h);
 }
 
 /* True: the entry has come, or cannot come because this member has missed input and waits for its tasks to stop. */
