@@ -22,8 +22,11 @@
 enum {
     ENTRY_POINTS = 2048,
     KEPT_BUFFER_BYTES = 1 << 20,
-    NAMES_PER_BYTE = 4, /* see put_entry() */
-    FIRST_TERM = 1,     /* a log that is not replicated has no other */
+    /* See is_segment_over(). The names of 30,000 Telegraf hosts reach the last one. */
+    BYTES_PER_NAME_BYTE = 12,
+    FEWEST_SEGMENTS = 8,
+    MOST_NAME_BYTES = 128 << 20,
+    FIRST_TERM = 1, /* a log that is not replicated has no other */
 };
 
 enum reason { ABOVE_RATE, DISK_IS_SLOW, DISK_FAILS };
@@ -42,7 +45,8 @@ struct kap_input_log {
     pthread_cond_t added, closed;
     bool sleeps, closing;
     struct kap_logged_writer *writer; /* of the present segment; NULL: the next entry begins one */
-    uint64_t index, bytes;            /* of the latest entry; that count for the limit of the segment */
+    uint64_t index;                   /* of the latest entry */
+    uint64_t bytes, name_bytes;       /* of the segment; of its names */
     int64_t began_ns;                 /* the segment */
     int64_t responses_from_ns;
     int64_t noted_complete_ns; /* what the present segment says of stats.complete_after_ns */
@@ -69,8 +73,8 @@ static void put_entry(struct kap_input_log *log, enum kap_log_kind kind, int64_t
     kap_entry_put_head(&log->files.log.waiting, &e);
     kap_buf_add(&log->files.log.waiting, first);
     kap_buf_add(&log->files.log.waiting, second);
-    /* Each segment names its series again. With many series it would otherwise have little else. */
-    log->bytes += KAP_ENTRY_HEAD_BYTES + (kind == KAP_ENTRY_NAMES ? e.body.n / NAMES_PER_BYTE : e.body.n);
+    log->bytes += KAP_ENTRY_HEAD_BYTES + e.body.n;
+    log->name_bytes += kind == KAP_ENTRY_NAMES ? e.body.n : 0;
     log->stats.last_ns = KAP_MAX(log->stats.last_ns, time_ns);
 }
 
@@ -81,9 +85,12 @@ static void put_number(struct kap_input_log *log, enum kap_log_kind kind, int64_
     put_entry(log, kind, time_ns, before, kap_strn(bytes, (size_t)(kap_put_i64(bytes, i) - bytes)));
 }
 
+/* Each segment names its series again. So with many series it grows past its usual size, until the names are a small part of it. */
 static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
 {
-    return kap_seglog_is_full(&log->files.log, log->bytes, (uint64_t)KAP_MAX(time_ns - log->began_ns, 0));
+    const bool grows = log->bytes < BYTES_PER_NAME_BYTE * log->name_bytes && log->name_bytes < MOST_NAME_BYTES &&
+                       log->bytes < log->stats.most_bytes / FEWEST_SEGMENTS;
+    return kap_seglog_is_full(&log->files.log, grows ? 0 : log->bytes, (uint64_t)KAP_MAX(time_ns - log->began_ns, 0));
 }
 
 static void begin_segment(struct kap_input_log *log, int64_t time_ns)
@@ -91,7 +98,7 @@ static void begin_segment(struct kap_input_log *log, int64_t time_ns)
     log->noted_complete_ns = INT64_MAX;
     kap_logged_writer_free(log->writer);
     log->writer = kap_logged_writer_new();
-    log->bytes = 0;
+    log->bytes = log->name_bytes = 0;
     log->began_ns = time_ns;
     put_entry(log, KAP_ENTRY_BEGIN, time_ns, KAP_STR(""), KAP_STR(""));
     if (log->responses_from_ns)
@@ -309,7 +316,7 @@ static void fail(struct kap_input_log *log, uint64_t points, const struct kap_er
 static void note_deletion(struct kap_input_log *log, int64_t first_ns)
 {
     struct kap_input_log_stats *s = &log->stats;
-    s->is_full = s->bytes >= s->most_bytes - s->most_bytes / 8 && log->files.log.v[0].number > 1;
+    s->is_full = s->bytes >= s->most_bytes - s->most_bytes / FEWEST_SEGMENTS && log->files.log.v[0].number > 1;
     if (s->first_ns ? first_ns == s->first_ns : !s->is_full)
         return;
     s->deleted_ns = first_ns ? first_ns - 1 : s->last_ns;

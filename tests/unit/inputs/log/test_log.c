@@ -234,7 +234,7 @@ TEST_WITH(many_series_share_a_segment_with_their_later_points, begin, drop_test_
 {
     struct writer w;
     open_log(&w, 1 << 20, 0);
-    for (int time = 1; time <= 3; time++) {
+    for (int time = 1; time <= 15; time++) {
         for (int host = 0; host < 64; host++) {
             KAP_AUTO_FREE char *line = kap_asprintf("m,host=%01000d v=1 %d", host, time);
             add(&w, line);
