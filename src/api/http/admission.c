@@ -15,7 +15,8 @@
 #define LEFT_NS (200 * KAP_MS)
 /* These sizes do not limit the number of hosts: a pending write usually ends within milliseconds. */
 enum {
-    READERS = 8,             /* bodies in a pass; libmicrohttpd accepts 10 connections in one */
+    READERS = 8,             /* bodies in a pass */
+    ACCEPTS = 10,            /* the connections that libmicrohttpd accepts in a pass */
     PENDING_BYTES = 4 << 20, /* 250 usual writes of Telegraf, or 12 full batches */
     SLOW_BYTES = 256 << 10,  /* the same while a write has been pending for SLOW_NS */
 };
@@ -33,6 +34,7 @@ struct kap_admission {
     uint64_t pass;
     int64_t pass_began_ns;
     unsigned readers, former_readers; /* unfinished bodies with data in this pass, and in the previous one */
+    unsigned accepted;                /* connections in this pass */
 };
 
 struct kap_admission *kap_admission_new(void)
@@ -152,7 +154,8 @@ static void resume_write(struct kap_request *rq)
     kap_request_resume(rq);
 }
 
-/* Each queue with room gets at least one place in a pass, so that long bodies do not shut out short ones. */
+/* Each queue with room gets at least one place in a pass, so that long bodies do not shut out short ones. It gets no more while
+ * connections wait in the listen queue, where nothing limits their time. */
 static void serve_queue(struct kap_admission *a, struct kap_write_queue *q)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
@@ -168,7 +171,7 @@ static void serve_queue(struct kap_admission *a, struct kap_write_queue *q)
         } else if (has_place) {
             t->stage = KAP_TICKET_READING;
             count_reader(a, t);
-            has_place = a->former_readers + a->readers < READERS;
+            has_place = a->former_readers + a->readers < READERS && a->accepted < ACCEPTS;
         } else {
             return;
         }
@@ -178,6 +181,12 @@ static void serve_queue(struct kap_admission *a, struct kap_write_queue *q)
 void kap_admission_begin_pass(struct kap_admission *a)
 {
     a->pass_began_ns = kap_clock_mono(&kap_clock_system);
+    a->accepted = 0;
+}
+
+void kap_admission_count_connection(struct kap_admission *a)
+{
+    a->accepted++;
 }
 
 bool kap_admission_end_pass(struct kap_admission *a)

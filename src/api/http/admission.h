@@ -28,6 +28,7 @@ struct kap_write_ticket { /* of a request; zero at first */
 struct kap_admission *kap_admission_new(void);
 void kap_admission_free(struct kap_admission *a); /* All requests have ended. */
 void kap_admission_begin_pass(struct kap_admission *a);
+void kap_admission_count_connection(struct kap_admission *a); /* a new one */
 /* Resumes the writes that are admitted or refused now. True: others are still queued, so call it again soon. */
 bool kap_admission_end_pass(struct kap_admission *a);
 

@@ -2,6 +2,7 @@
 
 #include "api/http/request.h"
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -15,6 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#define PAUSE_MS 100  /* between two looks at all connections */
 #define SOON_MS 1000  /* while a request does not get on */
 #define LATER_MS 5000 /* while connections are open */
 
@@ -117,13 +119,17 @@ static int look_at_all(struct kap_connections *w)
     return soon ? SOON_MS : w->first ? LATER_MS : -1;
 }
 
+/* Thousands of clients may hang up in a second, so the list is not read for each. */
 static void *watch(void *arg)
 {
     struct kap_connections *w = arg;
     struct epoll_event events[64];
     kap_lock(&w->lock);
-    while (!w->stopping) {
-        const int timeout_ms = look_at_all(w);
+    for (int64_t looked_ns = 0; !w->stopping;) {
+        const bool is_due = now_ns() - looked_ns >= PAUSE_MS * KAP_MS;
+        const int timeout_ms = is_due ? look_at_all(w) : PAUSE_MS;
+        if (is_due)
+            looked_ns = now_ns();
         kap_unlock(&w->lock);
         const int n = epoll_wait(w->epoll, events, KAP_COUNT(events), timeout_ms);
         kap_lock(&w->lock);

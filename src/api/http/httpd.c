@@ -372,6 +372,7 @@ static void connection_changes(void *ctx, struct MHD_Connection *conn, void **so
     }
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
     kap_http_thread_note_client(0);
+    kap_admission_count_connection(kap_http_thread_get_admission(kap_http_thread_current()));
     *socket_ctx = info ? kap_connection_open(h->connections, info->connect_fd) : NULL;
 }
 
