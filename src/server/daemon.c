@@ -15,6 +15,7 @@
 #include "storage/damage.h"
 #include "storage/restore.h"
 #include "stream/engine/ordered.h"
+#include "tasks/checkpoint.h"
 #include <malloc.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -40,6 +41,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     kap_damage_begin(d->data_dir);
     KAP_TRY(kap_identity_open(d->data_dir, &d->identity, err));
     d->identity_open = true;
+    kap_checkpoint_sweep(d->data_dir, NULL, NULL);
     kap_daemon_begin(d, KAP_PART_CRASHES);
     d->crashes = kap_crashes_new(d->data_dir, d->identity.server_id, d->root->hostname);
     KAP_TRY(kap_shadow_check_folder(d->data_dir, &d->identity, err));

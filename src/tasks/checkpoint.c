@@ -442,7 +442,7 @@ void kap_checkpoint_sweep(const char *dir, bool (*wanted)(void *ctx, struct kap_
     for (const struct dirent *entry; (entry = readdir(d));) {
         const struct kap_str name = kap_str(entry->d_name);
         const bool temporary = kap_str_has_suffix(name, KAP_STR(TEMPORARY));
-        if (!temporary && !kap_str_has_suffix(name, KAP_STR(SUFFIX)))
+        if (!temporary && !(wanted && kap_str_has_suffix(name, KAP_STR(SUFFIX))))
             continue;
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, entry->d_name);
         KAP_AUTO_FREE char *task = temporary ? NULL : owner(path);

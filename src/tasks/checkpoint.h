@@ -69,7 +69,7 @@ uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task); /* of its f
 /* Its position in the input log; 0: it has none, or that is damaged. False: there is no checkpoint. */
 bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_ns);
 void kap_checkpoint_remove(const char *dir, struct kap_str task);
-/* Removes what belongs to no task that is wanted, and what a crash left half-written. */
+/* Removes what belongs to no task that is wanted, and what a crash left half-written. `wanted` NULL: only the latter. */
 void kap_checkpoint_sweep(const char *dir, bool (*wanted)(void *ctx, struct kap_str task), void *ctx);
 
 #endif

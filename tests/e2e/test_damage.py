@@ -140,7 +140,7 @@ class Damage(unittest.TestCase):
         for path in sorted(self.data.rglob('*')):
             name = str(path.relative_to(self.data))
             try:
-                if path.is_file() and path.stat().st_size and not name.endswith(('.new', '.tmp')):
+                if path.is_file() and path.stat().st_size and not name.endswith(('.new', '.tmp', '.writing')):
                     found[kind_of(name)] = name
             except FileNotFoundError:
                 pass
@@ -188,9 +188,12 @@ class Damage(unittest.TestCase):
         """The kinds of files that a crash leaves, and those that only a stop leaves."""
         self.crash_with({'checkpoints/loaded.checkpoint'})
         running = self.files().keys() | {'catalog.db-wal', 'alert.db-wal', 'replay.db-wal'}
+        unfinished = self.data / 'task-positions.999.writing'
+        unfinished.write_text('{')
         self.hurt.start()
         self.is_whole()
         self.hurt.stop()
+        self.assertFalse(unfinished.exists())
         stopped = self.files().keys()
         page = (ROOT / 'docs/reference/data-dir.md').read_text()
         for kind in running | stopped:
