@@ -70,7 +70,7 @@ test: debug
 check: setup-check $(PLAIN)/has-test-tools $(DEBUG)/build.ninja
 	@scripts/run-tests check $(DEBUG) $(PLAIN)
 soak: setup-soak debug $(RELEASE)/has-test-tools
-	@scripts/run-tests soak $(DEBUG) $(RELEASE)
+	@scripts/run-tests soak $(DEBUG) $(RELEASE) $(if $(filter-out 0,$(CONTINUE)),--continue)
 
 bench: build
 	@scripts/compile $(RELEASE)

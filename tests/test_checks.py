@@ -39,8 +39,8 @@ class Checks(unittest.TestCase):
         for call in 'kap_asprintf("%d", n)', 'gmtime_r(&t, &tm)':
             self.assertFalse(self.is_banned(call), call)
 
-    def start_runner(self, command, strict=''):
-        return self.enterContext(subprocess.Popen([sys.executable, '-c', RUNNER, 'quick', self.folder, command], cwd=ROOT, text=True,
+    def start_runner(self, command, strict='', options=()):
+        return self.enterContext(subprocess.Popen([sys.executable, '-c', RUNNER, 'quick', self.folder, *options, command], cwd=ROOT, text=True,
                                                   env=os.environ | {'STRICT': strict, 'TMPDIR': str(self.folder / 'tmp')},
                                                   stdout=subprocess.PIPE))
 
@@ -50,6 +50,11 @@ class Checks(unittest.TestCase):
             lines = runner.communicate()[0].splitlines()
             self.assertIn('tape (requires a tape drive: no such device)', lines[1])
             self.assertEqual((runner.returncode, lines[-1]), (code, last))
+
+    def test_a_continued_run_has_only_the_steps_that_have_not_passed(self):
+        for command, options, code in ('false', [], 1), ('false', ['--continue'], 1), ('true', ['--continue'], 0), ('false', ['--continue'], 0):
+            lines = self.start_runner(command, options=options).communicate()[0].splitlines()
+            self.assertEqual(lines[-1], f'{1 - code} passed, {code} failed, 1 skipped')
 
     def test_ctrl_c_leaves_no_file_and_no_process(self):
         pipe = self.folder / 'pipe'
