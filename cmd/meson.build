@@ -27,6 +27,7 @@ programs = {
         'show.c',
         'silence.c',
         'test.c',
+        'tokens.c',
         'top.c',
         'users.c',
         'versions.c',

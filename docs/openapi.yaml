@@ -2043,20 +2043,51 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/oncall/overrides:
+    post:
+      operationId: defineOverride
+      tags: [on call]
+      summary: Take a shift, or give it to somebody. `respond_api` is enough.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, description: '`schedule`, `person`, `to`, and `from` unless it begins now.'}
+      responses:
+        '200':
+          description: Its ID.
+          content:
+            application/json:
+              schema: {type: object, required: [id], properties: {id: {type: string}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/oncall/overrides/{id}:
+    parameters:
+    - {name: id, in: path, required: true, schema: {type: string}}
+    delete:
+      operationId: deleteOverride
+      tags: [on call]
+      summary: Delete an override. `respond_api` is enough.
+      responses:
+        '204': {description: It is deleted.}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/oncall/{kind}:
     parameters:
     - {name: kind, in: path, required: true, schema: {type: string, enum: [people, schedules, overrides]}}
     post:
       operationId: defineOnCall
       tags: [on call]
-      summary: Define a person, a schedule or an override, or replace the one with the same ID.
+      summary: Define a person or a schedule, or replace the one with the same ID.
       requestBody:
         required: true
         content:
           application/json:
             schema:
               type: object
-              description: 'As in the files that docs/guides/oncall.md describes, with an `id`. An override has `schedule`, `person`, `to`, and `from` unless it begins now.'
+              description: 'As in the files that docs/guides/oncall.md describes, with an `id`.'
       responses:
         '200':
           description: Its ID.
@@ -2553,6 +2584,95 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Me'}
         '401': {$ref: '#/components/responses/Unauthorized'}
+  /kapacitor/v1/me/password:
+    post:
+      operationId: changePassword
+      tags: [server]
+      summary: Change one's own password. It ends the user's other sessions.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [password]
+              properties:
+                password: {type: string}
+                current-password: {type: string, description: Required unless the credentials of the request contain it.}
+      responses:
+        '200':
+          description: The user.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Me'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/tokens:
+    get:
+      operationId: listTokens
+      tags: [server]
+      summary: List one's own tokens. Admins get those of all users.
+      parameters:
+      - {name: user, in: query, description: Only those of this user., schema: {type: string}}
+      responses:
+        '200':
+          description: The tokens, by user and name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [tokens]
+                properties:
+                  tokens: {type: array, items: {$ref: '#/components/schemas/Token'}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    post:
+      operationId: createToken
+      tags: [server]
+      summary: Create a token.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name]
+              properties:
+                name: {type: string}
+                user: {type: string, description: Admins may name another user.}
+                permissions: {type: array, items: {type: string}, description: By default all of the user.}
+                duration: {type: string, default: 90d}
+      responses:
+        '200':
+          description: The token with its secret.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Token'}
+        '409':
+          description: The user has a token of this name, or 100 tokens.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Error'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/tokens/{name}:
+    parameters:
+    - {name: name, in: path, required: true, schema: {type: string}}
+    delete:
+      operationId: revokeToken
+      tags: [server]
+      summary: Revoke a token.
+      parameters:
+      - {name: user, in: query, description: Admins may name another user., schema: {type: string}}
+      responses:
+        '204': {description: The token is revoked.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/changes:
     get:
       operationId: followChanges
@@ -3443,7 +3563,7 @@ components:
   securitySchemes:
     basic: {type: http, scheme: basic, description: 'Also as parameters: u=USER&p=PASSWORD. A subscription of InfluxDB:
         user ~subscriber.'}
-    bearer: {type: http, scheme: bearer, bearerFormat: JWT, description: Signed with shared-secret; claims username and
+    bearer: {type: http, scheme: bearer, description: A named token; or a JWT signed with shared-secret; claims username and
         exp.}
   responses:
     BadRequest:
@@ -4887,19 +5007,33 @@ components:
         properties:
           member: {type: string}
           error: {type: string}
+    Token:
+      type: object
+      required: [name, user, admin, permissions, created, expires, expired]
+      properties:
+        name: {type: string}
+        user: {type: string}
+        admin: {type: boolean}
+        permissions: {type: array, items: {type: string}}
+        created: {type: string, format: date-time}
+        expires: {type: string, format: date-time}
+        expired: {type: boolean}
+        token: {type: string, description: The secret. Only a new token has it.}
     Me:
       type: object
-      required: [authentication, signed-in, may-change, may-read]
+      required: [authentication, signed-in, login, may-change, may-respond, may-read]
       properties:
         authentication: {type: boolean, description: 'false: the server has no users.'}
         signed-in: {type: boolean}
         name: {type: string}
         admin: {type: boolean}
         may-change: {type: boolean}
+        may-respond: {type: boolean}
         may-read: {type: boolean}
+        login: {type: string, enum: ['', password, session, token, proxy]}
         rights:
           type: array
-          items: {type: string, enum: [api, read_api, config_api, write_points, exec_api, file_api]}
+          items: {type: string, enum: [api, respond_api, read_api, config_api, write_points, exec_api, file_api]}
         server:
           type: object
           required: [id, name, version]
@@ -5080,7 +5214,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, file_api, read_api, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, respond_api, read_api, config_api, write_points, all]
     UserChange:
       type: object
       properties:
@@ -5092,7 +5226,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, file_api, read_api, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, respond_api, read_api, config_api, write_points, all]
     User:
       type: object
       required: [link, name]
@@ -5106,7 +5240,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, file_api, read_api, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, respond_api, read_api, config_api, write_points, all]
     Vars:
       type: object
       required: [cluster_id, server_id, host, product, version, num_tasks, num_enabled_tasks, num_subscriptions, kapacitor,

@@ -20,8 +20,9 @@ struct kap_command {
 extern const struct kap_command kap_define_commands[], kap_change_commands[], kap_check_commands[], kap_test_commands[],
     kap_backtest_commands[], kap_apply_commands[], kap_show_commands[], kap_top_commands[], kap_insight_commands[],
     kap_server_commands[], kap_alert_commands[], kap_open_alert_commands[], kap_replay_commands[],
-    kap_service_commands[], kap_completion_commands[], kap_user_commands[], kap_compare_commands[],
-    kap_audit_commands[], kap_version_commands[], kap_oncall_commands[], kap_export_commands[], kap_silence_commands[];
+    kap_service_commands[], kap_completion_commands[], kap_user_commands[], kap_token_commands[],
+    kap_compare_commands[], kap_audit_commands[], kap_version_commands[], kap_oncall_commands[], kap_export_commands[],
+    kap_silence_commands[];
 /* For `kapacitor completion`. */
 void kap_completion_zsh(struct kap_buf *out);
 void kap_completion_fish(struct kap_buf *out);

@@ -1,4 +1,5 @@
 /* user: who may use a server that asks for credentials. */
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/program.h"
 #include "client/table.h"
@@ -18,9 +19,9 @@ static struct {
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "type", &given.type, "normal or admin. An admin may do everything." },
     { KAP_FLAG_LIST, "permission", &given.permissions,
-      "api, exec_api, file_api, read_api, config_api, write_points, all or none; may be given several times. Replaces "
-      "the previous permissions." },
-    { KAP_FLAG_BOOL, "password", &given.password, "change: ask for a new password." },
+      "api, respond_api, read_api, exec_api, file_api, config_api, write_points, all or none; may be given several "
+      "times. Replaces the previous permissions." },
+    { KAP_FLAG_BOOL, "password", &given.password, "change: ask for a new password. Each user may change their own." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -50,6 +51,18 @@ static enum kap_status describe(json_t *body, bool with_password, struct kap_err
     return with_password ? put_password(body, err) : KAP_OK;
 }
 
+/* Kapacitor 1.x has no /me. */
+static bool changes_own_password(struct kap_client *c, const char *name)
+{
+    json_t *me = NULL;
+    struct kap_error ignored; /* The change itself reports it. */
+    const bool is_own = given.password && !given.type && !given.permissions.n &&
+                        kap_client_json(c, "GET", "/me", NULL, &me, &ignored) == KAP_OK &&
+                        kap_str_is(kap_json_get_str(me, "name"), name) && !json_is_true(json_object_get(me, "admin"));
+    json_decref(me);
+    return is_own;
+}
+
 static int save(struct kap_client *c, const char *name, bool is_new)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
@@ -63,7 +76,9 @@ static int save(struct kap_client *c, const char *name, bool is_new)
         kap_client_escape(&path, name);
     }
     enum kap_status st = describe(body, is_new || given.password, &err);
-    if (st == KAP_OK)
+    if (st == KAP_OK && !is_new && changes_own_password(c, name))
+        st = kap_client_json(c, "POST", "/me/password", body, NULL, &err);
+    else if (st == KAP_OK)
         st = kap_client_json(c, is_new ? "POST" : "PATCH", path.p, body, NULL, &err);
     json_decref(body);
     return st == KAP_OK ? 0 : kap_program_failed(&err);

@@ -68,6 +68,15 @@ enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_cli
     return KAP_OK;
 }
 
+void kap_client_set_token(struct kap_client *c, struct kap_str token)
+{
+    if (!token.n || kap_url_split(kap_str(c->base)).login.n || strstr(c->query, "?u=") || strstr(c->query, "&u="))
+        return;
+    KAP_AUTO_FREE char *text = kap_strndup(token.p, token.n);
+    curl_easy_setopt(c->curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+    curl_easy_setopt(c->curl, CURLOPT_XOAUTH2_BEARER, text);
+}
+
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns)
 {
     c->timeout_ms = timeout_ns > 0 ? (long)KAP_MIN(KAP_MAX(timeout_ns / KAP_MS, 1), INT32_MAX) : 0;
@@ -106,7 +115,9 @@ static enum kap_status server_says(long status, const struct kap_buf *answer, st
     const char *text = json_string_value(json_object_get(json, "error"));
     if (text && status == 401 && strstr(text, "unable to parse authentication credentials"))
         kap_fail(err, st,
-                 "the server requires a login: set KAPACITOR_URL or -url to http://USER:PASSWORD@HOST:PORT (%s)", text);
+                 "the server requires a login: set KAPACITOR_TOKEN, or set KAPACITOR_URL or -url to "
+                 "http://USER:PASSWORD@HOST:PORT (%s)",
+                 text);
     else if (text)
         kap_fail(err, st, "%s", text);
     else if (answer->n > 0)

@@ -15,6 +15,8 @@ struct kap_client;
 /* Owned; free with kap_client_free(). Fails when the URL is none. */
 enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err);
 void kap_client_free(struct kap_client *c); /* NULL is fine */
+/* Sends the token with each request, unless the URL has credentials. Other hosts do not get it after a redirect. */
+void kap_client_set_token(struct kap_client *c, struct kap_str token);
 /* Limits each call that does not stream, and connecting for those that do. 0, as at first: there is no limit. */
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns);
 /* `path` is below /kapacitor/v1 ("/tasks?pattern=a"); or a whole path when it starts with /kapacitor/. `body`

@@ -27,6 +27,19 @@ static enum kap_status read_timeout(int64_t *ret_ns, struct kap_error *err)
     return KAP_OK;
 }
 
+static enum kap_status read_token(struct kap_str *ret, struct kap_error *err)
+{
+    const char *value = getenv("KAPACITOR_TOKEN");
+    const struct kap_str text = kap_str(value ? value : "");
+    const size_t mark = kap_utf8_mark(text);
+    *ret = kap_str_trim(kap_strn(text.p + mark, text.n - mark));
+    for (size_t i = 0; i < ret->n; i++)
+        if ((unsigned char)ret->p[i] <= ' ' || ret->p[i] == '"' || ret->p[i] == '\'')
+            return kap_fail(err, KAP_EINVAL,
+                            "KAPACITOR_TOKEN must be the token alone, without spaces, quotes or further lines");
+    return KAP_OK;
+}
+
 enum kap_status kap_program_connect(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err)
 {
     const char *unsafe = getenv("KAPACITOR_UNSAFE_SSL"), *env = getenv("KAPACITOR_URL");
@@ -35,8 +48,11 @@ enum kap_status kap_program_connect(const char *url, bool skip_verify, struct ka
     if (url == NULL || *url == '\0')
         url = env && *env ? env : DEFAULT_URL;
     int64_t timeout_ns;
+    struct kap_str token;
+    KAP_TRY(read_token(&token, err));
     KAP_TRY(read_timeout(&timeout_ns, err));
     KAP_TRY(kap_client_new(url, skip_verify, ret, err));
+    kap_client_set_token(*ret, token);
     kap_client_set_timeout(*ret, timeout_ns);
     return KAP_OK;
 }

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "config/internal.h"
 #include "config/section.h"
+#include "config/section_sso.h"
 #include "config/tls.h"
 #include "lang/pipeline/handler.h"
 
@@ -139,6 +140,9 @@ static enum kap_status check_http(const struct kap_config *c, struct kap_error *
             "%s: [auth] meta-addr: users of InfluxDB Enterprise's meta nodes are not supported; leave it empty and "
             "create users with POST /kapacitor/v1/users",
             c->path ? c->path : "configuration");
+    const struct kap_config_sso *sso = kap_config_section(c, "sso");
+    if (sso->enabled && (!http->auth_enabled || !http->user_header.n))
+        return kap_fail(err, KAP_EINVAL, "[sso] needs auth-enabled, user-header and trusted-proxies in [http]");
     if (auth->first_admin.n > 0 && auth->first_admin_password.n == 0)
         return kap_fail(err, KAP_EINVAL, "[auth] first-admin needs first-admin-password, or first-admin-password-file");
     if (http->auth_enabled && (auth->bcrypt_cost < 4 || auth->bcrypt_cost > 31))

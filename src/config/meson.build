@@ -14,6 +14,7 @@ sources += files(
     'section_heartbeat.c',
     'section_influxdb.c',
     'section_input.c',
+    'section_sso.c',
     'sections.c',
     'tls.c',
     'toml.c',

@@ -7,6 +7,7 @@
 #include "base/url.h"
 #include "config/section.h"
 #include "config/section_audit.h"
+#include "config/section_sso.h"
 #include "config/section_input.h"
 
 /* --- top level --- */
@@ -74,7 +75,7 @@ static const struct kap_prop http_props[] = {
         "server."),
     KEY(STRING, struct kap_config_http, user_header, "user-header",
         "Header in which a trusted proxy names the user, such as \"X-Forwarded-User\". The name is for the audit, and "
-        "gives no permission."),
+        "gives permissions only with [sso]."),
     KEY(STRINGS, struct kap_config_http, trusted_proxies, "trusted-proxies",
         "Networks of the proxies whose user-header counts, such as \"10.0.0.5/32\"."),
     KEY(BOOL, struct kap_config_http, auth_enabled, "auth-enabled",
@@ -687,6 +688,7 @@ const struct kap_section *const kap_config_sections[] = {
     &kap_input_section,
     &kap_backtest_section,
     &kap_heartbeat_section,
+    &kap_sso_section,
     &kap_audit_section,
     &udp_section,
     NULL,

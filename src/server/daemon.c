@@ -368,6 +368,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         kap_certificates_note(&d->certificates, (enum kap_certificate_use)use);
     if (http->auth_enabled) {
         d->auth = kap_auth_new(d->users, &http->shared_secret, &kap_clock_system);
+        kap_auth_configure_sso(d->auth, d->config);
         kap_auth_guard(d->auth, d->httpd);
     }
     const struct kap_disk_options disk = { .loop = d->loop,

@@ -1,4 +1,5 @@
 /* Connections between the parts of the daemon. */
+#include "config/section_sso.h"
 #include "server/daemon_impl.h"
 #include "base/pool.h"
 #include "base/thread.h"
@@ -181,7 +182,7 @@ static void removed(void *ctx)
 static bool has_admin(void *ctx)
 {
     const struct kap_daemon *d = ctx;
-    return d->auth && kap_users_has_admin(d->users);
+    return d->auth && (kap_config_has_sso_admins(d->config) || kap_users_has_admin(d->users));
 }
 
 /* Nothing is announced: it would be said in the name of the other. What is under way is on disk. */

@@ -1,6 +1,7 @@
 #include "server/routes.h"
 
 #include "api/v1/resource.h"
+#include "api/v1/users.h"
 #include "api/v1/validation.h"
 #include "cluster/membership/cluster_api.h"
 #include "server/audit/audit.h"
@@ -69,6 +70,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_subscriptions,
                                             kap_routes_databases,
                                             kap_routes_users,
+                                            kap_routes_tokens,
                                             kap_routes_audit,
                                             kap_routes_records,
                                             kap_routes_metrics,

@@ -35,6 +35,10 @@ static const char *users_of(const struct kap_route *r)
         return "any permission, or no login";
     if (r->flags & KAP_FOR_USERS)
         return "any permission";
+    if (r->flags & KAP_FOR_ACCOUNTS)
+        return "any permission, but no token";
+    if (r->flags & KAP_FOR_RESPONDERS)
+        return "`api`, `respond_api`";
     if (r->flags & KAP_FOR_WRITERS)
         return "`write_points`";
     if (r->flags & KAP_FOR_CONFIG)
@@ -67,8 +71,10 @@ static void put_routes(struct kap_buf *b)
     kap_httpd_free(server);
     if (all.n)
         qsort(all.v, all.n, sizeof *all.v, by_text);
-    kap_buf_adds(b, "\n## Routes\n\nA path that ends with `/` stands for all paths below it.\n\n"
-                    "| path | method | who |\n|---|---|---|\n");
+    kap_buf_adds(
+        b,
+        "\n## Routes\n\nA path that ends with `/` stands for all paths below it. `respond_api` includes `read_api`.\n\n"
+        "| path | method | who |\n|---|---|---|\n");
     for (size_t i = 0; i < all.n; i++) {
         kap_buf_adds(b, all.v[i]);
         kap_free(all.v[i]);

@@ -105,7 +105,7 @@ class Users(Guarded):
         self.create('bob', 'api')
         self.assertEqual(self.ask('GET', '/me')[1] | {'rights': 0}, {
             'authentication': True, 'signed-in': False, 'name': '', 'admin': False, 'may-change': False, 'may-read': False,
-            'rights': 0})
+            'may-respond': False, 'login': '', 'rights': 0})
         self.refused(401, 'the name or the password is wrong', 'POST', '/login', None, {'name': 'bob', 'password': 'no'})
         connection = self.server.connect(10)
         connection.request('POST', '/kapacitor/v1/login', json.dumps({'name': 'bob', 'password': 'pw'}))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each row of docs/reference/permissions.md, which is written from the routes and descriptors, with each kind of user.
+"""Each row of docs/reference/permissions.md, which is written from the routes and descriptors, with each kind of user and token.
 
 usage: test_permissions.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
@@ -16,8 +16,19 @@ from cluster import ROOT, Cluster, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 API = '/kapacitor/v1'
-USERS = {'none': ['none'], 'reader': ['read_api'], 'api': ['api'], 'config': ['config_api'], 'writer': ['write_points'],
+USERS = {'none': ['none'], 'reader': ['read_api'], 'responder': ['respond_api'], 'api': ['api'], 'config': ['config_api'], 'writer': ['write_points'],
          'all': ['all'], 'files': ['all', 'file_api'], 'exec': ['all', 'exec_api'], 'only-exec': ['exec_api']}
+WAYS = ('password', 'token', 'proxy')
+SECRET = 'known to the proxy only'
+SSO = f'[sso]\n  enabled = true\n  secret = "{SECRET}"\n  groups-header = "X-Groups"\n' + '''  admin-groups = ["root"]
+  api-groups = ["api", "all", "files", "exec"]
+  respond-groups = ["responder"]
+  read-groups = ["reader"]
+  config-groups = ["config", "all", "files", "exec"]
+  write-groups = ["writer", "all", "files", "exec"]
+  file-groups = ["files"]
+  exec-groups = ["exec", "only-exec"]
+'''
 DBRPS = [{'db': 'd', 'rp': 'r'}]
 
 
@@ -26,38 +37,48 @@ def table(title):
     return [[cell.strip().replace('`', '') for cell in line.split('|')[1:-1]] for line in text.splitlines() if line.startswith('|')][2:]
 
 
-def may_call(user, who):
+def may_call(user, way, who):
     if user == 'root' or who in ('anybody', 'whoever has the link'):
         return True
+    if who.endswith('but no token') and way == 'token':
+        return False
     if who.startswith('any permission'):
         return user != 'none' if user else who.endswith('or no login')
-    has = set(USERS.get(user, ()))
+    has = set(USERS.get(user, ())) | ({'read_api'} if user == 'responder' else set())
     return bool((has | ({'api', 'config_api', 'write_points'} if 'all' in has else set())) & set(who.split(', ')))
 
 
 class Permissions(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cluster = Cluster(BUILD, ('serverA',), '[auth]\n  bcrypt-cost = 4\n')
+        cluster = Cluster(BUILD, ('serverA',), '[auth]\n  bcrypt-cost = 4\n  first-admin = "root"\n  first-admin-password = "pw"\n' + SSO)
         cls.addClassCleanup(cluster.__exit__, None, None, None)
         cls.server, cls.folder = cluster.members[0], cluster.folder
-        cls.server.config.write_text(cls.server.config.read_text().replace('[http]\n', '[http]\n  auth-enabled = true\n'))
+        http = '[http]\n  auth-enabled = true\n  user-header = "X-User"\n  trusted-proxies = ["127.0.0.1/32"]\n'
+        cls.server.config.write_text(cls.server.config.read_text().replace('[http]\n', http))
         cls.server.start()
-        cls.server.post('/users', {'name': 'root', 'password': 'pw', 'type': 'admin'})
+        wait_for('the first admin', lambda: 'the first admin was created' in cls.server.log.read_text())
         for name, permissions in USERS.items():
             cls.server.request('POST', f'{API}/users', {'name': name, 'password': 'pw', 'type': 'normal', 'permissions': permissions}, cls.login('root'))
+        # Tokens and the proxy's users have the name of an admin, which must not give them that admin's permissions.
+        cls.logins = {('', 'password'): {}}
+        for name in (*USERS, 'root'):
+            limits = {'permissions': USERS[name]} if name in USERS else {}
+            token = cls.server.post('/tokens', {'name': name} | limits, headers=cls.login('root'))['token']
+            cls.logins |= {(name, 'password'): cls.login(name), (name, 'token'): {'Authorization': f'Bearer {token}'},
+                           (name, 'proxy'): {'X-User': 'root', 'X-Groups': f'staff, {name}', 'X-Kapacitor-Proxy-Secret': SECRET}}
 
     @staticmethod
     def login(user):
         return {'Authorization': 'Basic ' + base64.b64encode(f'{user}:pw'.encode()).decode()} if user else {}
 
-    def ask(self, user, method, path, body=None):
-        return self.server.request(method, API + path, body, self.login(user), 30)
+    def ask(self, user, method, path, body=None, way='password'):
+        return self.server.request(method, API + path, body, self.logins[user, way], 30)
 
     def check(self, needs, method, path, body):
         """Those with the permission may get another error, as the definition need not be complete."""
-        for user in ('all', 'files', 'exec', 'root'):
-            status, text = self.ask(user, method, path, body)
+        for user, way in itertools.product(('all', 'files', 'exec', 'root'), WAYS):
+            status, text = self.ask(user, method, path, body, way)
             refused = user == 'all' or (user == 'files' and needs == 'exec_api')
             self.assertEqual((status == 403 and needs in text, status in (401, 403)), (refused, refused), (user, path, body, status, text))
 
@@ -65,25 +86,30 @@ class Permissions(unittest.TestCase):
         rows = table('Routes')
         served = json.loads(self.ask('root', 'GET', '/:routes')[1])
         self.assertEqual({(path, method) for path, method, _ in rows}, {(path, method) for path in served for method in served[path]})
+        connection = self.server.connect(30)
+        self.addCleanup(connection.close)
         for path, method, who in rows:
-            for user in ('', *USERS, 'root'):
+            for (user, way), headers in self.logins.items():
                 if path.endswith('/audit') and method == 'POST' or '/cluster/records' in path:
                     allowed = False  # for members
                 elif path.endswith('/login'):
                     continue  # its answer is about the password in the body
                 else:
-                    allowed = may_call(user, who)
-                connection = self.server.connect(30)
+                    allowed = may_call(user, way, who)
                 connection.request(method, path + ('x' if path.endswith('/') and path != '/' else ''), '?' if method in ('POST', 'PUT', 'PATCH') else None,
-                                   self.login(user))
-                status = connection.getresponse().status  # some bodies never end
-                connection.close()
+                                   headers)
+                response = connection.getresponse()
+                status = response.status
+                if response.length is None:  # Some bodies never end.
+                    connection.close()
+                else:
+                    response.read()
                 if path.endswith('/debug/pprof/profile') or path.endswith('/debug/pprof/cmdline'):
                     self.assertIn(status, (403, 404) if user else (401,))  # it is not enabled
                 elif allowed:
-                    self.assertNotIn(status, (401, 403), (user, method, path))
+                    self.assertNotIn(status, (401, 403), (user, way, method, path))
                 else:
-                    self.assertEqual(status, 403 if user else 401, (user, method, path))
+                    self.assertEqual(status, 403 if user else 401, (user, way, method, path))
 
     def test_programs_and_files(self):
         missing = str(self.folder / 'missing')
@@ -131,8 +157,8 @@ class Permissions(unittest.TestCase):
 
     def test_service_tests_show_keys_only_with_config_api(self):
         self.ask('root', 'POST', '/config/victorops/', {'set': {'routing-key': 'configured'}})
-        for path in ('/service-tests', '/service-tests/victorops'):
-            self.assertEqual(['"configured"' in self.ask(user, 'GET', path)[1] for user in ('reader', 'api', 'all')], [False, False, True])
+        for path, way in itertools.product(('/service-tests', '/service-tests/victorops'), WAYS):
+            self.assertEqual(['"configured"' in self.ask(user, 'GET', path, way=way)[1] for user in ('reader', 'api', 'all')], [False, False, True])
 
     def check_section(self, name, option, value):
         """The element is disabled, so nothing is read."""

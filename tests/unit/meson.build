@@ -116,6 +116,7 @@ unit_tests = {
         'overrides',
         'sessions',
         'silences',
+        'tokens',
         'users',
     ],
     'history': [

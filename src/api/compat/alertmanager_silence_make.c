@@ -237,7 +237,7 @@ static void delete_silence(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_alertmanager_silence_make[] = {
-    { "POST", "//api/v2/silences", create_silence, KAP_FOR_API, 0 },
-    { "DELETE", "//api/v2/silence/", delete_silence, KAP_FOR_API, 0 },
+    { "POST", "//api/v2/silences", create_silence, KAP_FOR_API | KAP_FOR_RESPONDERS, 0 },
+    { "DELETE", "//api/v2/silence/", delete_silence, KAP_FOR_API | KAP_FOR_RESPONDERS, 0 },
     { 0 },
 };

@@ -568,12 +568,13 @@ enum kap_status kap_alert_release(const struct kap_api *api, struct kap_alert_ch
 }
 
 const struct kap_route kap_routes_alert_take[] = {
-    { "POST", "/alerts/take", take, KAP_FOR_API, 0, NULL,
+    { "POST", "/alerts/take", take, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
       "alerts incident fold filter state level taken-by by to for note if-free" },
     { "POST", "/alerts/end", end_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
       "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
-    { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
+    { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0, NULL,
       "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
-    { "POST", "/alerts/release", let_go, KAP_FOR_API, 0, NULL, "alerts incident fold filter state level taken-by" },
+    { "POST", "/alerts/release", let_go, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
+      "alerts incident fold filter state level taken-by" },
     { 0 },
 };

@@ -48,16 +48,6 @@ static void first_rows(const struct kap_api *api, struct kap_request *rq, const 
         kap_buf_adds(out, "<noscript><p>This page needs JavaScript.</p></noscript>");
 }
 
-/* Where the server has users, others see nothing. */
-static bool may_read(const struct kap_api *api, struct kap_request *rq)
-{
-    const struct kap_str name = kap_request_user(rq);
-    struct kap_user user;
-    return kap_request_is_admin(rq) ||
-           (name.n && kap_users_get(api->users, name, kap_request_arena(rq), &user, NULL) == KAP_OK &&
-            user.permissions & (KAP_PERMIT_API | KAP_PERMIT_READ));
-}
-
 /* The page may also ask the other members, to show whether they see the same, and when this one does not reach them. */
 static void add_source(void *ctx, const struct kap_listed_member *m)
 {
@@ -122,7 +112,7 @@ static void page(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_buf *out = kap_request_out(rq);
-    const bool reads = may_read(api, rq);
+    const bool reads = kap_request_has_permission(rq, KAP_PERMIT_READ);
     const char *refusal = kap_request_refusal(rq);
     const bool unknown = kap_request_flags(rq) & KAP_ROUTE_NO_PAGE && kap_request_tail(rq).n;
     if (!accepts(rq, "Accept", "text/html")) {
@@ -206,6 +196,7 @@ static const struct kap_route routes[] = {
     { "GET", "//new", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//deliveries", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//oncall", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//account", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//cluster", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//console/", script, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE | KAP_ROUTE_NO_GZIP, 0 },
     { 0 },

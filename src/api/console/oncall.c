@@ -154,15 +154,11 @@ static void put(const struct kap_api *api, struct kap_request *rq, enum kap_onca
     kap_reply_body(rq, 200, NULL);
 }
 
-static void define(void *ctx, struct kap_request *rq)
+static void define_kind(void *ctx, struct kap_request *rq, enum kap_oncall_kind kind)
 {
     const struct kap_str body = kap_request_body(rq);
-    enum kap_oncall_kind kind;
-    struct kap_str id, more;
     struct kap_error err;
     json_t *json;
-    if (!read_target(rq, &kind, &id, &more))
-        return;
     if (kap_json_read(body, &json, &err) != KAP_OK) {
         kap_reply_error(rq, 400, "invalid json: %s", err.msg);
         return;
@@ -171,20 +167,43 @@ static void define(void *ctx, struct kap_request *rq)
     json_decref(json);
 }
 
-static void drop(void *ctx, struct kap_request *rq)
+static void drop_kind(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, struct kap_str id)
 {
-    const struct kap_api *api = ctx;
-    enum kap_oncall_kind kind;
-    struct kap_str id, more;
     struct kap_error err;
-    if (!read_target(rq, &kind, &id, &more))
-        return;
     if (kap_oncall_drop(api->oncall, kind, id, &err) == KAP_OK)
         kap_reply(rq, 204);
     else if (err.status == KAP_ESTATE)
         kap_reply_error(rq, 409, "%s", err.msg);
     else
         kap_reply_failure(rq, err.status, &err);
+}
+
+static void define(void *ctx, struct kap_request *rq)
+{
+    enum kap_oncall_kind kind;
+    struct kap_str id, more;
+    if (read_target(rq, &kind, &id, &more))
+        define_kind(ctx, rq, kind);
+}
+
+static void drop(void *ctx, struct kap_request *rq)
+{
+    enum kap_oncall_kind kind;
+    struct kap_str id, more;
+    if (read_target(rq, &kind, &id, &more))
+        drop_kind(ctx, rq, kind, id);
+}
+
+/* Overrides have routes of their own, because responders may change only these. */
+static void define_override(void *ctx, struct kap_request *rq)
+{
+    define_kind(ctx, rq, KAP_ONCALL_OVERRIDE);
+}
+
+static void drop_override(void *ctx, struct kap_request *rq)
+{
+    struct kap_str raw = kap_raw_tail(rq);
+    drop_kind(ctx, rq, KAP_ONCALL_OVERRIDE, kap_cut_segment(rq, &raw, NULL));
 }
 
 /* ---- a test message to each contact of a person ---- */
@@ -238,5 +257,7 @@ const struct kap_route kap_routes_oncall[] = {
     { "POST", "/oncall/test/", test, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "POST", "/oncall/", define, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "DELETE", "/oncall/", drop, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "POST", "/oncall/overrides", define_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
+    { "DELETE", "/oncall/overrides/", drop_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

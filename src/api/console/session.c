@@ -1,5 +1,6 @@
-/* Signing in with a cookie, for pages: POST /login, POST /logout, GET /me. */
+/* Signing in with a cookie, for pages: POST /login, POST /logout, GET /me. Users change their password by POST /me/password. */
 #include "api/v1/resource.h"
+#include "base/actor.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -9,6 +10,7 @@
 #include "config/config.h"
 #include "config/definitions/sessions.h"
 #include "api/http/cookie.h"
+#include "api/http/request.h"
 #include "api/console/routes.h"
 
 #include <jansson.h>
@@ -46,22 +48,27 @@ static void write_server(const struct kap_api *api, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-static void answer_me(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
+static void answer_me(const struct kap_api *api, struct kap_request *rq)
 {
+    static const char *const logins[] = { [KAP_LOGIN_NONE] = "",
+                                          [KAP_LOGIN_PASSWORD] = "password",
+                                          [KAP_LOGIN_SESSION] = "session",
+                                          [KAP_LOGIN_TOKEN] = "token",
+                                          [KAP_LOGIN_PROXY] = "proxy" };
     const struct kap_config_http *http = http_config(api);
-    const bool asks = http && http->auth_enabled;
-    struct kap_user u = { .name = name, .admin = !asks };
-    const bool known = name.n && kap_users_get(api->users, name, kap_request_arena(rq), &u, NULL) == KAP_OK;
-    const bool may_change = !asks || (known && (u.admin || u.permissions & KAP_PERMIT_API));
-    const bool may_read = may_change || (known && u.permissions & KAP_PERMIT_READ);
+    const struct kap_login *login = kap_request_get_login(rq);
+    const struct kap_user u = { kap_request_user(rq), kap_request_is_admin(rq), login->permissions };
+    const bool may_read = kap_request_has_permission(rq, KAP_PERMIT_READ);
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_member_bool(&j, "authentication", asks);
-    kap_json_member_bool(&j, "signed-in", known);
-    kap_json_member_str(&j, "name", known ? u.name : KAP_STR(""));
+    kap_json_member_bool(&j, "authentication", http && http->auth_enabled);
+    kap_json_member_bool(&j, "signed-in", u.name.n > 0);
+    kap_json_member_cstr(&j, "login", logins[login->kind]);
+    kap_json_member_str(&j, "name", u.name);
     kap_json_member_bool(&j, "admin", u.admin);
-    kap_json_member_bool(&j, "may-change", may_change);
+    kap_json_member_bool(&j, "may-change", kap_request_has_permission(rq, KAP_PERMIT_API));
+    kap_json_member_bool(&j, "may-respond", kap_request_has_permission(rq, KAP_PERMIT_RESPOND));
     kap_json_member_bool(&j, "may-read", may_read);
     write_rights(&j, &u);
     if (may_read)
@@ -75,7 +82,7 @@ static void show_me(void *ctx, struct kap_request *rq)
     if (kap_request_refusal(rq))
         kap_reply_error(rq, 401, "%s", kap_request_refusal(rq));
     else
-        answer_me(ctx, rq, kap_request_user(rq));
+        answer_me(ctx, rq);
 }
 
 /* "name=..": an empty value takes it away. */
@@ -94,9 +101,13 @@ static void give_cookie(const struct kap_api *api, struct kap_request *rq, struc
     const int64_t now_s = kap_clock_wall(api->clock) / KAP_S;
     char token[KAP_SESSION_TOKEN + 1];
     struct kap_error err;
-    if (kap_session_begin(api->users, name, now_s, now_s + LASTS_NS / KAP_S, token, &err) == KAP_OK) {
+    struct kap_user u;
+    if (kap_users_get(api->users, name, kap_request_arena(rq), &u, &err) == KAP_OK &&
+        kap_session_begin(api->users, name, now_s, now_s + LASTS_NS / KAP_S, token, &err) == KAP_OK) {
         set_cookie(api, rq, token, LASTS_NS);
-        answer_me(api, rq, name);
+        kap_request_set_user(rq, u.name, u.admin,
+                             &(struct kap_login){ .kind = KAP_LOGIN_SESSION, .permissions = u.permissions });
+        answer_me(api, rq);
     } else {
         kap_reply_error(rq, 500, "%s", err.msg);
     }
@@ -104,7 +115,7 @@ static void give_cookie(const struct kap_api *api, struct kap_request *rq, struc
 
 struct attempt {
     const struct kap_api *api;
-    struct kap_str name, password;
+    struct kap_str name, password, new_password;
 };
 
 static bool check_password(struct kap_request *rq)
@@ -136,7 +147,7 @@ static void login(void *ctx, struct kap_request *rq)
     *t = (struct attempt){ ctx, text_of(json, "name", arena), text_of(json, "password", arena) };
     json_decref(json);
     if (!http || !http->auth_enabled) {
-        answer_me(ctx, rq, KAP_STR(""));
+        answer_me(ctx, rq);
     } else if (t->name.n == 0 || t->password.n == 0) {
         kap_reply_error(rq, 400, "\"name\" and \"password\" are wanted");
     } else {
@@ -152,7 +163,60 @@ static void logout(void *ctx, struct kap_request *rq)
     kap_reply(rq, 204);
 }
 
+/* The change ends all sessions of the user, so that of the request is replaced. */
+static void store_password(struct kap_request *rq, const struct attempt *t)
+{
+    char address[INET6_ADDRSTRLEN];
+    const struct kap_actor actor = { t->name, kap_str(kap_request_peer(rq, address)) };
+    struct kap_error err;
+    kap_actor_set(&actor); /* The audit does not watch the threads for passwords. */
+    const enum kap_status st = kap_users_update(t->api->users, t->name,
+                                                &(struct kap_user_change){ .password = t->new_password }, &err);
+    kap_actor_set(NULL);
+    if (st != KAP_OK)
+        kap_reply_failure(rq, st, &err);
+    else if (kap_request_get_login(rq)->kind == KAP_LOGIN_SESSION)
+        give_cookie(t->api, rq, t->name);
+    else
+        answer_me(t->api, rq);
+}
+
+static bool check_current_password(struct kap_request *rq)
+{
+    const struct attempt *t = kap_request_data(rq);
+    const bool right = t->password.n ? kap_users_check(t->api->users, t->name, t->password)
+                                     : kap_request_get_login(rq)->kind == KAP_LOGIN_PASSWORD;
+    if (right) {
+        store_password(rq, t);
+    } else {
+        kap_httpd_stats(kap_request_server(rq))->auth_failed++;
+        kap_reply_error(rq, 403, "the current password is %s", t->password.n ? "wrong" : "missing");
+    }
+    return right;
+}
+
+static void change_password(void *ctx, struct kap_request *rq)
+{
+    struct kap_arena *arena = kap_request_arena(rq);
+    const struct kap_str body = kap_request_body(rq);
+    struct attempt *t = KAP_ARENA_NEW(arena, struct attempt);
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    *t = (struct attempt){ ctx, kap_request_user(rq), text_of(json, "current-password", arena),
+                           text_of(json, "password", arena) };
+    json_decref(json);
+    if (t->name.n == 0 || kap_request_get_login(rq)->is_sso) {
+        kap_reply_error(rq, 400, t->name.n ? "users of single sign-on have no password here" : "nobody is logged in");
+    } else if (t->new_password.n == 0) {
+        kap_reply_error(rq, 400, "password is required");
+    } else {
+        kap_request_set_data(rq, t);
+        kap_request_check_password(rq, t->name, check_current_password);
+    }
+}
+
 const struct kap_route kap_routes_session[] = {
+    { "POST", "/me/password", change_password, KAP_FOR_ACCOUNTS | KAP_ROUTE_INLINE | KAP_ROUTE_STRICT, 65536, NULL,
+      "password current-password" },
     { "POST", "/login", login, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE, 65536, NULL, "name password" },
     { "POST", "/logout", logout, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 65536 },
     { "GET", "/me", show_me, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0 },

@@ -201,7 +201,8 @@ static void delete_silence(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_silences[] = {
     { "GET", "/alerts/silences", list_silences, KAP_FOR_API, 0, "hits filter offset limit" },
-    { "POST", "/alerts/silences", create_silence, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0, "preview" },
-    { "DELETE", "/alerts/silences/", delete_silence, KAP_FOR_API, 0 },
+    { "POST", "/alerts/silences", create_silence,
+      KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0, "preview" },
+    { "DELETE", "/alerts/silences/", delete_silence, KAP_FOR_API | KAP_FOR_RESPONDERS, 0 },
     { 0 },
 };

@@ -1,9 +1,11 @@
 #include "api/http/auth.h"
 
 #include "api/http/jwt.h"
+#include "api/http/sso.h"
 #include "base/base64.h"
 #include "base/mem.h"
 #include "config/definitions/users.h"
+#include "config/section_sso.h"
 #include "api/http/cookie.h"
 
 #include <stdatomic.h>
@@ -16,6 +18,8 @@ struct kap_auth {
     struct kap_users *users;
     _Atomic(const struct kap_str *) secret; /* borrowed */
     const struct kap_clock *clock;
+    struct kap_sso *sso; /* NULL: it is not enabled */
+    bool has_sso_admins;
 };
 
 /* Who asks, once it is known. */
@@ -24,12 +28,13 @@ struct caller {
     struct kap_str token_db; /* a subscription's */
     bool is_token;
     struct kap_user user;
+    struct kap_login login;
     const char *refusal; /* why no user is logged in; else NULL */
 };
 
 /* --- credentials --- */
 
-enum method { NO_CREDENTIALS, PASSWORD, BEARER, SUBSCRIPTION };
+enum method { NO_CREDENTIALS, PASSWORD, BEARER, NAMED_TOKEN, SUBSCRIPTION };
 
 struct credentials {
     enum method method;
@@ -57,7 +62,10 @@ static struct credentials read_token(struct kap_str token)
 {
     const char *colon = memchr(token.p, ':', token.n);
     if (!colon)
-        return (struct credentials){ .method = BEARER, .name = KAP_STR(""), .secret = token };
+        return (struct credentials){ .method = kap_str_has_prefix(token, KAP_STR(KAP_TOKEN_PREFIX)) ? NAMED_TOKEN
+                                                                                                    : BEARER,
+                                     .name = KAP_STR(""),
+                                     .secret = token };
     const size_t n = (size_t)(colon - token.p);
     return (struct credentials){ PASSWORD, kap_strn(token.p, n), kap_strn(colon + 1, token.n - n - 1) };
 }
@@ -148,16 +156,62 @@ static enum kap_gate by_token(struct kap_auth *a, struct kap_request *rq, const 
     return KAP_GATE_OPEN;
 }
 
-static enum kap_gate identify(struct kap_auth *a, struct kap_request *rq, bool may_wait, struct caller *ret)
+static enum kap_gate verify_named_token(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
+                                        struct caller *ret)
 {
-    const struct credentials c = read_credentials(rq);
-    switch (c.method) {
-    case PASSWORD: return by_password(a, rq, &c, may_wait, ret);
-    case BEARER: return by_bearer(a, rq, &c, ret);
-    case SUBSCRIPTION: return by_token(a, rq, &c, ret);
+    const int64_t now_ns = kap_clock_wall(a->clock);
+    struct kap_token token;
+    struct kap_error err;
+    if (kap_tokens_verify(a->users, kap_str_trim(c->secret), now_ns, kap_request_arena(rq), &token, &err) != KAP_OK)
+        return unauthorized(rq, err.msg, ret);
+    if (token.is_sso && !kap_sso_allows_token(a->sso, &token, now_ns))
+        return unauthorized(rq, "the token needs [sso], or is older than its max-token-duration", ret);
+    ret->user = token.user;
+    ret->name = token.user.name;
+    ret->login.token = token.name;
+    ret->login.is_sso = token.is_sso;
+    return KAP_GATE_OPEN;
+}
+
+static enum kap_gate verify_credentials(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
+                                        bool may_wait, struct caller *ret)
+{
+    ret->login.kind = c->method == PASSWORD ? KAP_LOGIN_PASSWORD : KAP_LOGIN_TOKEN;
+    switch (c->method) {
+    case PASSWORD: return by_password(a, rq, c, may_wait, ret);
+    case BEARER: return by_bearer(a, rq, c, ret);
+    case NAMED_TOKEN: return verify_named_token(a, rq, c, ret);
+    case SUBSCRIPTION: return by_token(a, rq, c, ret);
     case NO_CREDENTIALS: break;
     }
     return unauthorized(rq, "unable to parse authentication credentials", ret);
+}
+
+/* A named token decides alone. Other credentials may be those of a proxy with users of its own, so they yield to the user that
+ * it names; and, unless they are right at once, to a session. With a session, a stored user can work behind the proxy. */
+static enum kap_gate identify(struct kap_auth *a, struct kap_request *rq, bool may_wait, struct caller *ret)
+{
+    const struct credentials c = read_credentials(rq);
+    struct kap_str name;
+    struct kap_error err;
+    if (c.method == NAMED_TOKEN)
+        return verify_credentials(a, rq, &c, may_wait, ret);
+    if (kap_session_user(a->users, rq, kap_clock_wall(a->clock), &name)) {
+        if (verify_credentials(a, rq, &c, may_wait, ret) == KAP_GATE_OPEN)
+            return KAP_GATE_OPEN;
+        *ret = (struct caller){ .login.kind = KAP_LOGIN_SESSION };
+        return find_user(a, rq, name, ret);
+    }
+    const enum kap_status by_proxy = kap_sso_identify_user(a->sso, rq, c.secret, &ret->user, &err);
+    if (by_proxy == KAP_OK) {
+        ret->name = ret->user.name;
+        ret->login = (struct kap_login){ .kind = KAP_LOGIN_PROXY, .is_sso = true };
+        return KAP_GATE_OPEN;
+    }
+    if (by_proxy == KAP_ENOTFOUND && c.method == NO_CREDENTIALS && kap_request_flags(rq) & KAP_FOR_ANYBODY)
+        return KAP_GATE_OPEN;
+    const enum kap_gate gate = verify_credentials(a, rq, &c, may_wait, ret);
+    return ret->refusal && by_proxy == KAP_EDENIED ? unauthorized(rq, err.msg, ret) : gate;
 }
 
 /* --- whether --- */
@@ -189,26 +243,41 @@ static bool only_reads(const struct kap_request *rq)
 
 static bool may_call(const struct kap_request *rq, const struct caller *c)
 {
-    const unsigned route = kap_request_flags(rq), has = c->user.permissions;
+    const unsigned route = kap_request_flags(rq), has = kap_user_expand_permissions(&c->user);
     if (c->user.admin || route & KAP_FOR_LOGIN)
         return true;
     if (c->is_token)
         return (route & (KAP_FOR_ANYBODY | KAP_FOR_USERS | KAP_FOR_WRITERS)) != 0;
+    if (route & KAP_FOR_ACCOUNTS)
+        return has != KAP_PERMIT_NONE && c->login.kind != KAP_LOGIN_TOKEN;
     return ((route & (KAP_FOR_ANYBODY | KAP_FOR_USERS)) && has != KAP_PERMIT_NONE) ||
+           ((route & KAP_FOR_RESPONDERS) && has & KAP_PERMIT_RESPOND) ||
            ((route & KAP_FOR_WRITERS) && has & KAP_PERMIT_WRITE) ||
            ((route & KAP_FOR_CONFIG) && has & KAP_PERMIT_CONFIG) || ((route & KAP_FOR_API) && has & KAP_PERMIT_API) ||
            ((route & KAP_FOR_API) && has & KAP_PERMIT_READ && only_reads(rq));
 }
 
+static enum kap_gate refuse_route(struct kap_request *rq, const struct caller *c)
+{
+    const struct kap_str path = kap_request_path(rq), token = c->login.token;
+    const unsigned route = kap_request_flags(rq);
+    struct kap_arena *arena = kap_request_arena(rq);
+    const char *who = token.n ? kap_arena_printf(arena, "token %s of user %.*s", token.p, KAP_STR_ARG(c->name))
+                              : kap_arena_printf(arena, "user %.*s", KAP_STR_ARG(c->name));
+    if (route & KAP_FOR_ACCOUNTS && c->login.kind == KAP_LOGIN_TOKEN)
+        return refuse(rq, 403, "a token cannot manage tokens or passwords: use the password, or the console");
+    if (route & KAP_FOR_API && c->user.permissions & KAP_PERMIT_RESPOND)
+        return refuse(rq, 403, "%s may only read and respond: this needs the permission api", who);
+    if (route & KAP_FOR_API && c->user.permissions & KAP_PERMIT_READ)
+        return refuse(rq, 403, "%s may read only", who);
+    return refuse(rq, 403, "%s does not have \"%s\" privilege for API endpoint \"%.*s\"", who,
+                  privilege(kap_request_method(rq)), KAP_STR_ARG(path));
+}
+
 static enum kap_gate authorize(struct kap_request *rq, const struct caller *c)
 {
-    const struct kap_str path = kap_request_path(rq);
-    const char *method = kap_request_method(rq);
-    if (!may_call(rq, c) && c->user.permissions & KAP_PERMIT_READ && kap_request_flags(rq) & KAP_FOR_API)
-        return refuse(rq, 403, "user %.*s may read only", KAP_STR_ARG(c->name));
     if (!may_call(rq, c))
-        return refuse(rq, 403, "user %.*s does not have \"%s\" privilege for API endpoint \"%.*s\"",
-                      KAP_STR_ARG(c->name), privilege(method), KAP_STR_ARG(path));
+        return refuse_route(rq, c);
     if (c->is_token)
         kap_request_restrict(rq, c->token_db);
     return KAP_GATE_OPEN;
@@ -219,7 +288,7 @@ static enum kap_gate authorize(struct kap_request *rq, const struct caller *c)
 static bool makes_first_admin(struct kap_auth *a, struct kap_request *rq)
 {
     return strcmp(kap_request_method(rq), "POST") == 0 && kap_str_is(resource(rq), "/users") &&
-           kap_request_is_local(rq) && !kap_users_has_admin(a->users);
+           kap_request_is_local(rq) && !a->has_sso_admins && !kap_users_has_admin(a->users);
 }
 
 static enum kap_gate refuse_credentials(struct kap_request *rq, const char *why)
@@ -241,33 +310,20 @@ static enum kap_gate check(void *ctx, struct kap_request *rq, bool may_wait)
     if (kap_request_flags(rq) & KAP_FOR_LINKS)
         return KAP_GATE_OPEN;
     if (makes_first_admin(a, rq)) {
-        kap_request_set_user(rq, KAP_STR(""), false);
+        kap_request_set_user(rq, KAP_STR(""), false, &c.login);
         return kap_request_is_relayed(rq)
                    ? refuse(rq, 401,
                             "the first admin is made on this machine itself, not by a web page or through a proxy: "
                             "kapacitor user add NAME -type admin")
                    : KAP_GATE_OPEN;
     }
-    const bool has_none = read_credentials(rq).method == NO_CREDENTIALS;
-    struct kap_str name;
-    const bool has_session = kap_session_user(a->users, rq, kap_clock_wall(a->clock), &name);
-    if (kap_request_flags(rq) & KAP_FOR_ANYBODY && has_none && !has_session)
-        return KAP_GATE_OPEN;
-    enum kap_gate gate = has_none && has_session ? find_user(a, rq, name, &c) : identify(a, rq, may_wait, &c);
-    /* The credentials may be those of a proxy with users of its own: the session counts, before any slow check. */
-    if (has_session && !has_none && (c.refusal || gate == KAP_GATE_LATER)) {
-        c = (struct caller){ 0 };
-        gate = find_user(a, rq, name, &c);
-    }
+    const enum kap_gate gate = identify(a, rq, may_wait, &c);
     if (c.refusal)
         return refuse_credentials(rq, c.refusal);
-    if (gate != KAP_GATE_OPEN)
+    if (gate != KAP_GATE_OPEN || c.login.kind == KAP_LOGIN_NONE) /* The route needs no login. */
         return gate;
-    kap_request_set_user(rq, c.name, c.user.admin);
-    if (!c.user.admin && !(c.user.permissions & KAP_PERMIT_API))
-        kap_request_set_reader(rq);
-    if (c.user.permissions & (KAP_PERMIT_EXEC | KAP_PERMIT_FILES))
-        kap_request_set_host_right(rq, c.user.permissions & KAP_PERMIT_EXEC ? KAP_HOST_EXEC : KAP_HOST_READ);
+    c.login.permissions = c.user.permissions;
+    kap_request_set_user(rq, c.name, c.user.admin, &c.login);
     return authorize(rq, &c);
 }
 
@@ -286,8 +342,16 @@ void kap_auth_secret(struct kap_auth *a, const struct kap_str *shared_secret)
     atomic_store(&a->secret, shared_secret);
 }
 
+void kap_auth_configure_sso(struct kap_auth *a, const struct kap_config *config)
+{
+    a->sso = kap_sso_new(config);
+    a->has_sso_admins = kap_config_has_sso_admins(config);
+}
+
 void kap_auth_free(struct kap_auth *a)
 {
+    if (a)
+        kap_sso_free(a->sso);
     kap_free(a);
 }
 

@@ -3,6 +3,7 @@
 #include "base/actor.h"
 #include "base/log.h"
 #include "config/definitions/users.h"
+#include "config/section_sso.h"
 
 void kap_first_admin_make(const struct kap_config *config, struct kap_users *users)
 {
@@ -14,7 +15,7 @@ void kap_first_admin_make(const struct kap_config *config, struct kap_users *use
     if (kap_users_has_admin(users))
         return;
     if (user.name.n == 0) {
-        if (http->auth_enabled)
+        if (http->auth_enabled && !kap_config_has_sso_admins(config))
             kap_log(KAP_LOG_INFO, "auth",
                     "there is no admin yet: create one from this machine with kapacitor user add NAME -type admin");
         return;

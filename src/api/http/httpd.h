@@ -72,6 +72,8 @@ enum kap_route_flags {
     KAP_ROUTE_NO_PAGE = 1 << 16,
     /* The audit has no record of the request itself: it changes nothing, or only definitions, or it brings data. */
     KAP_ROUTE_NO_AUDIT = 1 << 17,
+    KAP_FOR_RESPONDERS = 1 << 18, /* with KAP_FOR_API: `respond_api` is enough */
+    KAP_FOR_ACCOUNTS = 1 << 19, /* users with any permission, but not their tokens, which could then renew themselves */
 };
 
 /* What the answer to a request that may change something says beside it, as X-Kapacitor-Warning. False: nothing. */
@@ -170,13 +172,26 @@ bool kap_request_is_relayed(const struct kap_request *rq);
 struct kap_arena *kap_request_arena(struct kap_request *rq);
 struct kap_httpd *kap_request_server(struct kap_request *rq);
 
-/* Who asks, as the gate found out; `name` lives as long as the request. */
-void kap_request_set_user(struct kap_request *rq, struct kap_str name, bool admin);
+/* Who asks, as the gate found out. The strings live as long as the request. */
+struct kap_login {
+    enum kap_login_kind {
+        KAP_LOGIN_NONE,
+        KAP_LOGIN_PASSWORD,
+        KAP_LOGIN_SESSION,
+        KAP_LOGIN_TOKEN,
+        KAP_LOGIN_PROXY
+    } kind;
+    bool is_sso;          /* The user is one of single sign-on, and not the stored user of that name. */
+    unsigned permissions; /* of enum kap_permissions */
+    struct kap_str token; /* the name of a named token */
+};
+void kap_request_set_user(struct kap_request *rq, struct kap_str name, bool admin, const struct kap_login *login);
+const struct kap_login *kap_request_get_login(const struct kap_request *rq);
+/* Also true for an admin, and with a permission that includes this one. */
+bool kap_request_has_permission(const struct kap_request *rq, unsigned permission);
 struct kap_str kap_request_user(const struct kap_request *rq); /* "": no user is logged in */
 bool kap_request_is_admin(const struct kap_request *rq);       /* true where there is no gate */
-void kap_request_set_reader(struct kap_request *rq);
 /* What its definitions may do with the programs and files of this machine; everything where there is no gate. */
-void kap_request_set_host_right(struct kap_request *rq, enum kap_host_right right);
 enum kap_host_right kap_request_host_right(const struct kap_request *rq);
 void kap_request_restrict(struct kap_request *rq, struct kap_str db); /* it may write there only */
 bool kap_request_may_write(const struct kap_request *rq, struct kap_str db);

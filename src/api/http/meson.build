@@ -14,5 +14,6 @@ sources += files(
     'request.c',
     'request_body.c',
     'request_log.c',
+    'sso.c',
     'unknown.c',
 )

@@ -5,7 +5,9 @@
 #include "base/clock.h"
 #include "base/gzip.h"
 #include "base/json_member.h"
+#include "base/cidr.h"
 #include "base/mem.h"
+#include "config/definitions/users.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -256,8 +258,9 @@ struct kap_httpd *kap_request_server(struct kap_request *rq)
     return rq->server;
 }
 
-void kap_request_set_user(struct kap_request *rq, struct kap_str name, bool admin)
+void kap_request_set_user(struct kap_request *rq, struct kap_str name, bool admin, const struct kap_login *login)
 {
+    rq->login = *login;
     rq->user = name;
     rq->admin = admin;
 }
@@ -272,9 +275,15 @@ bool kap_request_is_admin(const struct kap_request *rq)
     return rq->admin;
 }
 
-void kap_request_set_reader(struct kap_request *rq)
+const struct kap_login *kap_request_get_login(const struct kap_request *rq)
 {
-    rq->reader = true;
+    return &rq->login;
+}
+
+bool kap_request_has_permission(const struct kap_request *rq, unsigned permission)
+{
+    const struct kap_user user = { rq->user, rq->admin, rq->login.permissions };
+    return (kap_user_expand_permissions(&user) & permission) != 0;
 }
 
 void kap_request_set_refusal(struct kap_request *rq, const char *why)
@@ -287,14 +296,11 @@ const char *kap_request_refusal(const struct kap_request *rq)
     return rq->refusal;
 }
 
-void kap_request_set_host_right(struct kap_request *rq, enum kap_host_right right)
-{
-    rq->host_right = right;
-}
-
 enum kap_host_right kap_request_host_right(const struct kap_request *rq)
 {
-    return kap_request_is_admin(rq) ? KAP_HOST_EXEC : rq->host_right;
+    if (kap_request_has_permission(rq, KAP_PERMIT_EXEC))
+        return KAP_HOST_EXEC;
+    return kap_request_has_permission(rq, KAP_PERMIT_FILES) ? KAP_HOST_READ : KAP_HOST_NOTHING;
 }
 
 void kap_request_restrict(struct kap_request *rq, struct kap_str db)
@@ -319,7 +325,15 @@ void kap_request_set_wrong_password(struct kap_request *rq)
 
 bool kap_request_is_reader(const struct kap_request *rq)
 {
-    return rq->reader;
+    return !kap_request_has_permission(rq, KAP_PERMIT_API);
+}
+
+bool kap_request_comes_from(const struct kap_request *rq, const struct kap_cidrs *networks)
+{
+    const union MHD_ConnectionInfo *info = rq->conn
+                                               ? MHD_get_connection_info(rq->conn, MHD_CONNECTION_INFO_CLIENT_ADDRESS)
+                                               : NULL;
+    return info && info->client_addr && kap_cidrs_have(networks, info->client_addr);
 }
 
 bool kap_request_is_local(const struct kap_request *rq)

@@ -40,8 +40,8 @@ struct kap_request {
     bool (*check_password)(struct kap_request *rq); /* see kap_request_check_password() */
     struct kap_str tried_name;                      /* see kap_request_try_password() */
     bool wrong_password;
-    bool admin, reader;
-    enum kap_host_right host_right;
+    bool admin;
+    struct kap_login login;
     struct kap_str only_db; /* see kap_request_restrict() */
     /* body */
     struct kap_buf body;
@@ -92,6 +92,8 @@ void kap_httpd_body_give(struct kap_httpd *h, struct kap_buf *body); /* kap_bodi
 
 /* request.c */
 const char *kap_request_peer(const struct kap_request *rq, char out[INET6_ADDRSTRLEN]); /* its address; "": none */
+struct kap_cidrs;
+bool kap_request_comes_from(const struct kap_request *rq, const struct kap_cidrs *networks);
 struct kap_str kap_request_find_database(const struct kap_request *rq); /* of a write, or its bucket; may be "" */
 /* Any thread: ends a stream that has no reader any more. */
 void kap_request_abandon(struct kap_request *rq);

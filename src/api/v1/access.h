@@ -5,8 +5,6 @@
 #include "api/v1/api.h"
 #include "lang/pipeline/host.h"
 
-/* Whether the user is an admin or has `config_api`. */
-bool kap_api_may_configure(const struct kap_api *api, const struct kap_request *rq);
 struct kap_host_access kap_api_get_access(const struct kap_api *api, const struct kap_request *rq);
 
 #endif

@@ -37,6 +37,7 @@ sources += files(
     'storage.c',
     'subscriptions.c',
     'tasks.c',
+    'tokens.c',
     'topics.c',
     'upgrade.c',
     'users.c',

@@ -9,6 +9,7 @@
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "config/definitions/users.h"
 #include "config/config.h"
 #include "inputs/scaling/scaling.h"
 #include "inputs/scraping/discoveries.h"
@@ -171,7 +172,7 @@ static void show_service(struct kap_json *j, const struct kap_api *api, const st
     kap_json_link(j, "link", "self", href.p);
     kap_json_member_cstr(j, "name", name);
     kap_json_key(j, "options");
-    show_options(j, api, name, kap_api_may_configure(api, rq));
+    show_options(j, api, name, kap_request_has_permission(rq, KAP_PERMIT_CONFIG));
     kap_json_object_end(j);
 }
 

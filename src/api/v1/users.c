@@ -1,6 +1,7 @@
 /* /users: made, listed, changed, taken away. */
-#include "api/v1/recording.h"
+#include "api/v1/users.h"
 
+#include "api/v1/recording.h"
 #include "base/mem.h"
 #include "config/definitions/users.h"
 
@@ -9,7 +10,7 @@ static void put_link(struct kap_json *j, const struct kap_user *u)
     kap_json_link_to(j, "link", KAP_HTTP_BASE "/users/", u->name);
 }
 
-static void put_permissions(struct kap_json *j, unsigned bits)
+void kap_json_put_permissions(struct kap_json *j, unsigned bits)
 {
     const char *names[KAP_PERMISSIONS];
     const bool has_all = (bits & KAP_PERMIT_ALL) == KAP_PERMIT_ALL;
@@ -39,7 +40,7 @@ static bool put_field(struct kap_json *j, const void *entry, struct kap_str fiel
     else if (kap_str_is(field, "type"))
         kap_json_cstr(j, u->admin ? "admin" : "normal");
     else
-        put_permissions(j, u->permissions);
+        kap_json_put_permissions(j, u->permissions);
     return true;
 }
 
@@ -106,7 +107,7 @@ static bool read_admin(struct kap_request *rq, const json_t *body, bool *admin, 
     return false;
 }
 
-static bool read_permissions(struct kap_request *rq, const json_t *body, unsigned *bits, const unsigned **ret)
+bool kap_body_read_permissions(struct kap_request *rq, const json_t *body, unsigned *bits, const unsigned **ret)
 {
     const json_t *list = json_object_get(body, "permissions");
     *ret = json_is_array(list) ? bits : NULL;
@@ -120,8 +121,7 @@ static bool read_permissions(struct kap_request *rq, const json_t *body, unsigne
         }
         *bits |= bit;
     }
-    if (*bits & KAP_PERMIT_API) /* which may read as well */
-        *bits &= ~(unsigned)KAP_PERMIT_READ;
+    *bits = kap_permissions_reduce(*bits);
     return true;
 }
 
@@ -160,7 +160,7 @@ static void create(const struct kap_api *api, struct kap_request *rq, const json
     const unsigned *permissions;
     struct kap_error err;
     if (!is_complete(rq, u.name, password) || !read_admin(rq, body, &u.admin, &admin) ||
-        !read_permissions(rq, body, &u.permissions, &permissions))
+        !kap_body_read_permissions(rq, body, &u.permissions, &permissions))
         return;
     if (!u.admin && !kap_request_is_admin(rq)) /* accepted because there is no admin yet */
         kap_reply_error(rq, 403, "the first user must be of type admin");
@@ -189,7 +189,7 @@ static void update(const struct kap_api *api, struct kap_request *rq, const json
     struct kap_user u = { 0 };
     struct kap_error err;
     if (!read_admin(rq, body, &u.admin, &change.admin) ||
-        !read_permissions(rq, body, &u.permissions, &change.permissions))
+        !kap_body_read_permissions(rq, body, &u.permissions, &change.permissions))
         return;
     enum kap_status st = kap_users_update(api->users, name, &change, &err);
     if (st == KAP_OK)

@@ -7,5 +7,6 @@ sources += files(
     'overrides.c',
     'sessions.c',
     'silences.c',
+    'tokens.c',
     'users.c',
 )

@@ -2,32 +2,16 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/random.h"
 #include "config/definitions/users_impl.h"
-
-#include <stdio.h>
 
 #define SESSION_PREFIX "_ses:" /* no valid name of a user begins like this */
 
-enum { TOKEN_BYTES = KAP_SESSION_TOKEN / 2, MOST_OF_ONE_USER = 100 };
-
-static void to_hex(const unsigned char *bytes, size_t n, char *ret)
-{
-    for (size_t i = 0; i < n; i++)
-        snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
-}
-
-static void digest_of(struct kap_str text, char ret[2 * SHA256_DIGEST_LENGTH + 1])
-{
-    unsigned char digest[SHA256_DIGEST_LENGTH];
-    SHA256((const unsigned char *)text.p, text.n, digest);
-    to_hex(digest, sizeof digest, ret);
-}
+enum { MOST_OF_ONE_USER = 100 };
 
 static char *id_of(struct kap_str token)
 {
     char digest[2 * SHA256_DIGEST_LENGTH + 1];
-    digest_of(token, digest);
+    users_hash_text(token, digest);
     return kap_asprintf(SESSION_PREFIX "%s", digest);
 }
 
@@ -38,7 +22,7 @@ static bool lasts(struct kap_users *u, const struct entry *session, int64_t now_
     const struct entry *user = users_find(u, kap_str(session->user));
     if (!user || session->until_s <= now_s)
         return false;
-    digest_of(kap_str(user->hash), digest);
+    users_hash_text(kap_str(user->hash), digest);
     return session->made_with && strcmp(session->made_with, digest) == 0;
 }
 
@@ -124,7 +108,7 @@ static struct entry *new_session(struct kap_users *u, struct kap_str name, int64
     kap_lock(&u->lock);
     const struct entry *user = users_find(u, name);
     if (user)
-        digest_of(kap_str(user->hash), digest);
+        users_hash_text(kap_str(user->hash), digest);
     kap_unlock(&u->lock);
     if (!user)
         return NULL;
@@ -141,13 +125,11 @@ enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int6
                                   char ret_token[KAP_SESSION_TOKEN + 1], struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    unsigned char random[TOKEN_BYTES];
     struct kap_str *old;
     const size_t nold = find_old(u, name, now_s, arena, &old);
     for (size_t i = 0; i < nold; i++)
         end_session(u, old[i]);
-    kap_random_system(random, sizeof random);
-    to_hex(random, sizeof random, ret_token);
+    users_make_secret(ret_token);
     struct entry *e = new_session(u, name, until_s, kap_str(ret_token));
     if (!e)
         return kap_fail(err, KAP_ENOTFOUND, "no user exists");

@@ -20,7 +20,7 @@ static const struct {
 } permissions[] = {
     { "none", KAP_PERMIT_NONE },          { "api", KAP_PERMIT_API },        { "config_api", KAP_PERMIT_CONFIG },
     { "write_points", KAP_PERMIT_WRITE }, { "all", KAP_PERMIT_ALL },        { "read_api", KAP_PERMIT_READ },
-    { "exec_api", KAP_PERMIT_EXEC },      { "file_api", KAP_PERMIT_FILES },
+    { "exec_api", KAP_PERMIT_EXEC },      { "file_api", KAP_PERMIT_FILES }, { "respond_api", KAP_PERMIT_RESPOND },
 };
 
 bool kap_permission_parse(struct kap_str name, unsigned *ret)
@@ -43,12 +43,55 @@ size_t kap_permission_names(unsigned bits, const char *ret[KAP_PERMISSIONS])
     return n;
 }
 
+unsigned kap_user_expand_permissions(const struct kap_user *user)
+{
+    unsigned bits = user->admin ? KAP_PERMIT_ALL | KAP_PERMIT_EXEC : user->permissions;
+    if (bits & KAP_PERMIT_API)
+        bits |= KAP_PERMIT_RESPOND;
+    if (bits & KAP_PERMIT_RESPOND)
+        bits |= KAP_PERMIT_READ;
+    return bits & KAP_PERMIT_EXEC ? bits | KAP_PERMIT_FILES : bits;
+}
+
+unsigned kap_permissions_reduce(unsigned bits)
+{
+    if (bits & (KAP_PERMIT_API | KAP_PERMIT_RESPOND))
+        bits &= ~(unsigned)KAP_PERMIT_READ;
+    return bits & KAP_PERMIT_API ? bits & ~(unsigned)KAP_PERMIT_RESPOND : bits;
+}
+
 bool kap_user_name_valid(struct kap_str name)
 {
     KAP_AUTO_BUF struct kap_buf plain = { 0 };
     for (size_t i = 0; i < name.n; i++)
         kap_buf_addc(&plain, (char)(name.p[i] == '@' ? '-' : name.p[i]));
     return kap_id_valid(kap_buf_str(&plain));
+}
+
+/* --- secrets of sessions and named tokens --- */
+
+static void write_hex(const unsigned char bytes[SHA256_DIGEST_LENGTH], char *ret)
+{
+    static const char digits[] = "0123456789abcdef";
+    for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++) {
+        ret[2 * i] = digits[bytes[i] >> 4];
+        ret[2 * i + 1] = digits[bytes[i] & 15];
+    }
+    ret[USERS_HEX_DIGITS] = '\0';
+}
+
+void users_make_secret(char ret[USERS_HEX_DIGITS + 1])
+{
+    unsigned char random[SHA256_DIGEST_LENGTH];
+    kap_random_system(random, sizeof random);
+    write_hex(random, ret);
+}
+
+void users_hash_text(struct kap_str text, char ret[USERS_HEX_DIGITS + 1])
+{
+    unsigned char hash[SHA256_DIGEST_LENGTH];
+    SHA256((const unsigned char *)text.p, text.n, hash);
+    write_hex(hash, ret);
 }
 
 /* --- entries --- */
@@ -65,6 +108,7 @@ void users_entry_free(struct entry *e)
     kap_free(e->db);
     kap_free(e->user);
     kap_free(e->made_with);
+    json_decref(e->token);
     OPENSSL_cleanse(e, sizeof *e);
     kap_free(e);
 }
@@ -85,13 +129,13 @@ static enum kap_status parse(void *ctx, struct kap_str id, struct kap_str text, 
     e->user = text_of(json, "user");
     e->made_with = text_of(json, "made-with");
     e->link_key = text_of(json, "key");
+    e->token = json_incref(json_object_get(json, "token"));
     e->taken = (uint32_t)json_integer_value(json_object_get(json, "taken"));
     e->silenced = (uint32_t)json_integer_value(json_object_get(json, "silenced"));
     e->until_s = json_integer_value(json_object_get(json, "until"));
     e->admin = json_is_true(json_object_get(json, "admin"));
-    const json_t *bits = json_object_get(json, "permissions");
-    e->permissions = json_is_integer(bits) ? (unsigned)json_integer_value(bits) & (KAP_PERMIT_ALL | KAP_PERMIT_READ)
-                                           : KAP_PERMIT_NONE;
+    e->permissions = kap_permissions_reduce((unsigned)kap_json_get_int(json, "permissions") &
+                                            (KAP_PERMIT_ALL | KAP_PERMIT_READ | KAP_PERMIT_RESPOND));
     const json_t *exec = json_object_get(json, "exec"); /* not there: an earlier version wrote it */
     if (exec ? json_is_true(exec) : (e->permissions & KAP_PERMIT_API) != 0)
         e->permissions |= KAP_PERMIT_EXEC;
@@ -115,7 +159,9 @@ static void entry_write(const struct entry *e, struct kap_buf *out)
     kap_json_init(&j, out, false);
     kap_json_object(&j);
     kap_json_member_bool(&j, "admin", e->admin);
-    kap_json_member_i64(&j, "permissions", e->permissions & (unsigned)~(KAP_PERMIT_EXEC | KAP_PERMIT_FILES));
+    /* Release 0.3.0 ignores `respond_api`, and lets such a user read. */
+    const unsigned bits = e->permissions & KAP_PERMIT_RESPOND ? e->permissions | KAP_PERMIT_READ : e->permissions;
+    kap_json_member_i64(&j, "permissions", bits & (unsigned)~(KAP_PERMIT_EXEC | KAP_PERMIT_FILES));
     kap_json_member_bool(&j, "exec", (e->permissions & KAP_PERMIT_EXEC) != 0);
     if (e->hash) {
         kap_json_member_bool(&j, "files", (e->permissions & KAP_PERMIT_FILES) != 0);
@@ -392,6 +438,8 @@ static enum kap_status create(struct kap_users *u, const struct kap_user *user, 
     users_entry_free(old);
     if (old)
         return kap_fail(err, KAP_EEXIST, "creating user: user already exists");
+    /* A member that did not know these tokens may have removed an earlier user of this name. */
+    KAP_TRY(users_revoke_tokens(u, user->name, err));
     char *hash = NULL;
     KAP_TRY(hash_password(u->cost, password, &hash, err));
     struct entry *e = KAP_NEW(struct entry);
@@ -458,7 +506,13 @@ enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_er
 
 enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct kap_error *err)
 {
-    return kap_user_name_valid(name) ? users_drop(u, name, err) : KAP_OK; /* there is none */
+    if (!kap_user_name_valid(name))
+        return KAP_OK; /* there is none */
+    KAP_TRY(users_drop(u, name, err));
+    kap_lock(&u->change);
+    const enum kap_status st = users_revoke_tokens(u, name, err);
+    kap_unlock(&u->change);
+    return st;
 }
 
 /* --- subscriptions --- */

@@ -4,10 +4,11 @@
  *
  * Permissions are those of the reference: `api` is all but writing points and the configuration, `config_api` the
  * configuration, `write_points` writing; an admin may do everything, and only an admin may see and change users. Ours is
- * `read_api`: to see what `api` may see, and to change nothing; `file_api`, to define what reads files of the server;
+ * `read_api`: to see what `api` may see, and to change nothing; `respond_api`, also to acknowledge, silence and take a shift;
+ * `file_api`, to define what reads files of the server;
  * and `exec_api`, to define that and what runs programs or writes files. Users that an earlier version has stored keep what they
  * could do in it.
- * A token may write to one database and ping.
+ * The token of a subscription may write to one database and ping.
  * Ownership: the definitions are borrowed; what is handed out is a copy in the caller's arena. Threads: all. */
 #ifndef KAP_CONFIG_DEFINITIONS_USERS_H
 #define KAP_CONFIG_DEFINITIONS_USERS_H
@@ -26,8 +27,9 @@ enum kap_permissions {
     KAP_PERMIT_READ = 8, /* part of KAP_PERMIT_API, and never beside it */
     KAP_PERMIT_EXEC = 16,
     KAP_PERMIT_FILES = 32,
+    KAP_PERMIT_RESPOND = 64, /* part of KAP_PERMIT_API; it includes KAP_PERMIT_READ */
 };
-enum { KAP_PERMISSIONS = 6 }; /* that have a name of their own */
+enum { KAP_PERMISSIONS = 7 }; /* that have a name of their own */
 
 struct kap_user {
     struct kap_str name;
@@ -55,6 +57,10 @@ bool kap_user_name_valid(struct kap_str name);
 bool kap_permission_parse(struct kap_str name, unsigned *ret);
 /* The names of those in `bits`; how many. */
 size_t kap_permission_names(unsigned bits, const char *ret[KAP_PERMISSIONS]);
+/* All that the user may do: also the permissions that others include, and each one for an admin. */
+unsigned kap_user_expand_permissions(const struct kap_user *user);
+/* Leaves out `read_api` and `respond_api` where another permission includes them. */
+unsigned kap_permissions_reduce(unsigned bits);
 
 /* Waits for bcrypt and for the store. KAP_EEXIST. */
 enum kap_status kap_users_create(struct kap_users *u, const struct kap_user *user, struct kap_str password,
@@ -68,6 +74,7 @@ struct kap_user_change {
 /* KAP_ENOTFOUND. */
 enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
                                  struct kap_error *err);
+/* Also revokes the named tokens of the user. */
 enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct kap_error *err);
 
 /* Is it the password that was checked before? At once; false also means "not known yet". */

@@ -6,6 +6,7 @@
 #include "config/definitions/users.h"
 #include "base/lock.h"
 
+#include <jansson.h>
 #include <openssl/sha.h>
 
 struct entry {
@@ -13,6 +14,7 @@ struct entry {
     char *name, *hash, *db;
     char *user, *made_with; /* whose session it is; a digest of the password's hash at that time */
     char *link_key;
+    json_t *token;            /* of a named token (tokens.c) */
     uint32_t taken, silenced; /* by links */
     int64_t until_s;          /* of a session, a key or a number of answers */
     bool unstored;            /* it is in the memory of this member only */
@@ -42,5 +44,11 @@ enum kap_status users_store(struct kap_users *u, const struct entry *e, struct k
 void users_take(struct kap_users *u, struct kap_str id, struct entry *e);
 /* Takes `change` itself. */
 enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err);
+
+enum { USERS_HEX_DIGITS = 2 * SHA256_DIGEST_LENGTH };
+void users_make_secret(char ret[USERS_HEX_DIGITS + 1]);
+void users_hash_text(struct kap_str text, char ret[USERS_HEX_DIGITS + 1]);
+/* Revokes all named tokens of a stored user. With `change` held. */
+enum kap_status users_revoke_tokens(struct kap_users *u, struct kap_str name, struct kap_error *err);
 
 #endif

@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "cluster/records/records.h"
 #include "config/section_audit.h"
-#include "config/definitions/users.h"
+#include "config/definitions/tokens.h"
 #include "api/http/request.h"
 #include "storage/journal.h"
 
@@ -98,13 +98,33 @@ static bool is_internal(enum kap_definition_kind kind, struct kap_str id)
 
 /* --- definitions --- */
 
+static void note_token(struct kap_audit *a, struct kap_str json, const char *change)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    KAP_AUTO_BUF struct kap_buf details = { 0 };
+    const char *names[KAP_PERMISSIONS];
+    struct kap_token t;
+    if (!json.n || !kap_token_decode(json, arena, &t))
+        return;
+    kap_buf_addf(&details, "permissions: %s", t.user.admin ? "admin" : "");
+    for (size_t i = 0, n = kap_permission_names(t.user.permissions, names); i < n; i++)
+        kap_buf_addf(&details, "%s%s", i ? "," : "", names[i]);
+    kap_buf_adds(&details, "\nexpires: ");
+    kap_time_rfc3339nano(&details, t.expires_ns);
+    kap_buf_addc(&details, '\n');
+    record(a, "token", kap_str(kap_arena_printf(arena, "%s/%s", t.user.name.p, t.name.p)), change,
+           kap_buf_str(&details));
+}
+
 static void note(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_str before,
                  struct kap_str after)
 {
     struct kap_audit *a = ctx;
     KAP_AUTO_BUF struct kap_buf difference = { 0 };
-    if (is_internal(kind, id))
+    if (is_internal(kind, id)) {
+        note_token(a, after.n ? after : before, after.n ? "created" : "deleted");
         return;
+    }
     kap_audit_difference(a->opts.config, kind, id, before, after, &difference);
     if (before.n == 0 || after.n == 0 || difference.n)
         record(a, kind_names[kind], id,

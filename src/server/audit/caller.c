@@ -13,16 +13,18 @@ static _Thread_local struct {
     char address[INET6_ADDRSTRLEN], name[NAME_BYTES];
 } caller;
 
-static bool is_trusted(const struct kap_caller_options *o, const struct kap_request *rq)
-{
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(rq->conn, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
-    return info && info->client_addr && kap_cidrs_have(&o->proxies, info->client_addr);
-}
-
 /* The name that a proxy gives, beside the user under which the proxy itself is logged in, if it is. */
 static struct kap_str name_of(const struct kap_caller_options *o, const struct kap_request *rq)
 {
-    const char *given = o->header[0] && is_trusted(o, rq) ? kap_request_header(rq, o->header) : NULL;
+    const struct kap_login *login = kap_request_get_login(rq);
+    if (login->token.n) {
+        snprintf(caller.name, sizeof caller.name, "%.*s (token %.*s)",
+                 KAP_STR_ARG(kap_utf8_cut(rq->user, NAME_BYTES / 2)), KAP_STR_ARG(login->token));
+        return kap_str(caller.name);
+    }
+    const char *given = o->header[0] && !login->is_sso && kap_request_comes_from(rq, &o->proxies)
+                            ? kap_request_header(rq, o->header)
+                            : NULL;
     const struct kap_str name = kap_str_trim(kap_str(given)), user = kap_request_user(rq);
     if (name.n == 0)
         return user;

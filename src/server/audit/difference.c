@@ -37,7 +37,7 @@ static bool is_bookkeeping(const char *key)
 static void write_permissions(const json_t *v, struct kap_buf *out)
 {
     const char *names[KAP_PERMISSIONS];
-    const size_t n = kap_permission_names((unsigned)json_integer_value(v), names);
+    const size_t n = kap_permission_names(kap_permissions_reduce((unsigned)json_integer_value(v)), names);
     for (size_t i = 0; i < n; i++)
         kap_buf_addf(out, "%s%s", i ? "," : "", names[i]);
 }

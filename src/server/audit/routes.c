@@ -23,11 +23,19 @@ static bool fits(struct kap_str wanted, const json_t *o, const char *key)
     return wanted.n == 0 || (text && kap_str_is(wanted, text));
 }
 
+/* "ann" also finds "ann (token ci)". */
+static bool matches_user(struct kap_str wanted, const json_t *o)
+{
+    const char *user = json_string_value(json_object_get(o, "user"));
+    const char *token = user ? strstr(user, " (token ") : NULL;
+    return fits(wanted, o, "user") || (token && kap_str_eq(wanted, kap_strn(user, (size_t)(token - user))));
+}
+
 static bool take(void *ctx, int64_t time_ns, struct kap_str json)
 {
     struct listing *l = ctx;
     json_t *o = json_loadb(json.p, json.n, 0, NULL);
-    if (o && fits(l->user, o, "user") && fits(l->kind, o, "kind") && fits(l->id, o, "id") && l->n++ < l->most)
+    if (o && matches_user(l->user, o) && fits(l->kind, o, "kind") && fits(l->id, o, "id") && l->n++ < l->most)
         json_array_append(l->list, o);
     json_decref(o);
     return true;

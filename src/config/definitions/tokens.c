@@ -1,0 +1,200 @@
+/* Named tokens among the entries of users: "_tok:DIGEST" is {"db": "", "token": {..}}. Release 0.3.0 keeps such an entry,
+ * and accepts no login with it. */
+#include "config/definitions/tokens.h"
+
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "config/definitions/users_impl.h"
+
+static char *make_id(struct kap_str secret)
+{
+    char digest[USERS_HEX_DIGITS + 1];
+    users_hash_text(secret, digest);
+    return kap_asprintf("_tok:%s", digest);
+}
+
+static struct kap_token read_token(const json_t *json, struct kap_arena *arena)
+{
+    return (struct kap_token){ .name = kap_arena_str(arena, kap_json_get_str(json, "name")),
+                               .user = { .name = kap_arena_str(arena, kap_json_get_str(json, "user")),
+                                         .admin = json_is_true(json_object_get(json, "admin")),
+                                         .permissions = (unsigned)kap_json_get_int(json, "permissions") },
+                               .is_sso = json_is_true(json_object_get(json, "sso")),
+                               .created_ns = kap_json_get_int(json, "created"),
+                               .expires_ns = kap_json_get_int(json, "expires") };
+}
+
+static void encode_token(const struct kap_token *t, struct kap_buf *out)
+{
+    struct kap_json j;
+    kap_json_init(&j, out, false);
+    kap_json_object(&j);
+    kap_json_member_cstr(&j, "db", "");
+    kap_json_key(&j, "token");
+    kap_json_object(&j);
+    kap_json_member_str(&j, "name", t->name);
+    kap_json_member_str(&j, "user", t->user.name);
+    kap_json_member_bool(&j, "admin", t->user.admin);
+    kap_json_member_u64(&j, "permissions", t->user.permissions);
+    kap_json_member_bool(&j, "sso", t->is_sso);
+    kap_json_member_i64(&j, "created", t->created_ns);
+    kap_json_member_i64(&j, "expires", t->expires_ns);
+    kap_json_object_end(&j);
+    kap_json_object_end(&j);
+}
+
+bool kap_token_decode(struct kap_str json, struct kap_arena *arena, struct kap_token *ret)
+{
+    json_t *entry = json_loadb(json.p, json.n, 0, NULL);
+    const json_t *token = json_object_get(entry, "token");
+    const bool is_token = token != NULL;
+    if (is_token)
+        *ret = read_token(token, arena);
+    json_decref(entry);
+    return is_token;
+}
+
+/* --- reading --- */
+
+enum kap_status kap_tokens_verify(struct kap_users *u, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
+                                  struct kap_token *ret, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *id = make_id(secret);
+    struct kap_user owner;
+    kap_lock(&u->lock);
+    const struct entry *e = kap_map_get(u->entries, kap_str(id));
+    const bool is_known = e && e->token;
+    if (is_known)
+        *ret = read_token(e->token, arena);
+    kap_unlock(&u->lock);
+    if (!is_known)
+        return kap_fail(err, KAP_EDENIED, "the token is unknown, or has been revoked");
+    if (ret->expires_ns <= now_ns)
+        return kap_fail(err, KAP_EDENIED, "the token \"%s\" has expired", ret->name.p);
+    if (ret->is_sso)
+        return KAP_OK;
+    if (kap_users_get(u, ret->user.name, arena, &owner, NULL) != KAP_OK)
+        return kap_fail(err, KAP_EDENIED, "the user of the token \"%s\" has been removed", ret->name.p);
+    ret->user.permissions = kap_permissions_reduce(kap_user_expand_permissions(&ret->user) &
+                                                   kap_user_expand_permissions(&owner));
+    ret->user.admin &= owner.admin;
+    return KAP_OK;
+}
+
+static bool matches_filter(const json_t *token, const struct kap_token_filter *f)
+{
+    return token && (!f->user.n || kap_str_eq(f->user, kap_json_get_str(token, "user"))) &&
+           (!f->name.n || kap_str_eq(f->name, kap_json_get_str(token, "name"))) &&
+           (!f->is_sso || *f->is_sso == json_is_true(json_object_get(token, "sso")));
+}
+
+struct selection {
+    struct kap_token *tokens;
+    struct kap_str *ids;
+    size_t n;
+};
+
+static struct selection select_tokens(struct kap_users *u, const struct kap_token_filter *f, struct kap_arena *arena)
+{
+    void *p;
+    kap_lock(&u->lock);
+    const size_t most = kap_map_len(u->entries) + 1;
+    struct selection s = { KAP_ARENA_ARRAY(arena, struct kap_token, most), KAP_ARENA_ARRAY(arena, struct kap_str, most),
+                           0 };
+    for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);) {
+        const struct entry *e = p;
+        if (!matches_filter(e->token, f))
+            continue;
+        s.ids[s.n] = kap_arena_str(arena, kap_str(e->name));
+        s.tokens[s.n++] = read_token(e->token, arena);
+    }
+    kap_unlock(&u->lock);
+    return s;
+}
+
+static int compare_tokens(const void *x, const void *y)
+{
+    const struct kap_token *a = x, *b = y;
+    const int order = kap_str_cmp(a->user.name, b->user.name);
+    return order ? order : kap_str_cmp(a->name, b->name);
+}
+
+size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filter, struct kap_arena *arena,
+                       struct kap_token **ret)
+{
+    const struct selection s = select_tokens(u, filter, arena);
+    qsort(s.tokens, s.n, sizeof *s.tokens, compare_tokens);
+    *ret = s.tokens;
+    return s.n;
+}
+
+/* --- changes --- */
+
+static enum kap_status make_room(struct kap_users *u, const struct kap_token *t, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_token_filter own = { .user = t->user.name, .is_sso = &t->is_sso };
+    const struct selection s = select_tokens(u, &own, arena);
+    size_t valid = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.tokens[i].expires_ns <= t->created_ns)
+            KAP_TRY(kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, s.ids[i], err));
+        else if (kap_str_eq(s.tokens[i].name, t->name))
+            return kap_fail(err, KAP_EEXIST, "%.*s already has a token \"%.*s\"", KAP_STR_ARG(t->user.name),
+                            KAP_STR_ARG(t->name));
+        else
+            valid++;
+    }
+    return valid < KAP_TOKENS_PER_USER
+               ? KAP_OK
+               : kap_fail(err, KAP_ELIMIT, "a user can have %d tokens: revoke one", KAP_TOKENS_PER_USER);
+}
+
+enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *token, struct kap_buf *ret,
+                                  struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf json = { 0 };
+    char secret[sizeof KAP_TOKEN_PREFIX + USERS_HEX_DIGITS] = KAP_TOKEN_PREFIX;
+    /* Browsers remove "." and ".." from the path by which a token is revoked. */
+    if (!kap_id_valid(token->name) || token->name.n > KAP_TOKEN_NAME_BYTES || token->name.p[0] == '.')
+        return kap_fail(err, KAP_EINVAL,
+                        "the name of a token has 1 to %d letters, digits, '-', '_' and '.', and no '.' first",
+                        KAP_TOKEN_NAME_BYTES);
+    users_make_secret(secret + strlen(KAP_TOKEN_PREFIX));
+    KAP_AUTO_FREE char *id = make_id(kap_str(secret));
+    encode_token(token, &json);
+    kap_lock(&u->change);
+    enum kap_status st = make_room(u, token, err);
+    if (st == KAP_OK)
+        st = kap_definitions_put(u->definitions, KAP_DEFINITION_USER, kap_str(id), kap_buf_str(&json), err);
+    kap_unlock(&u->change);
+    if (st == KAP_OK)
+        kap_buf_adds(ret, secret);
+    return st;
+}
+
+static enum kap_status drop_tokens(struct kap_users *u, const struct kap_token_filter *filter, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct selection s = select_tokens(u, filter, arena);
+    for (size_t i = 0; i < s.n; i++)
+        KAP_TRY(kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, s.ids[i], err));
+    return s.n ? KAP_OK : KAP_ENOTFOUND;
+}
+
+enum kap_status kap_tokens_revoke(struct kap_users *u, const struct kap_token_filter *filter, struct kap_error *err)
+{
+    kap_lock(&u->change);
+    const enum kap_status st = drop_tokens(u, filter, err);
+    kap_unlock(&u->change);
+    return st == KAP_ENOTFOUND
+               ? kap_fail(err, st, "%.*s has no token \"%.*s\"", KAP_STR_ARG(filter->user), KAP_STR_ARG(filter->name))
+               : st;
+}
+
+enum kap_status users_revoke_tokens(struct kap_users *u, struct kap_str name, struct kap_error *err)
+{
+    const bool is_sso = false;
+    const enum kap_status st = drop_tokens(u, &(struct kap_token_filter){ .user = name, .is_sso = &is_sso }, err);
+    return st == KAP_ENOTFOUND ? KAP_OK : st;
+}

@@ -1,0 +1,82 @@
+/* The keys of [sso]. */
+#include "config/section_sso.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "config/section.h"
+
+enum { MIN_SECRET_BYTES = 16 };
+
+static void set_defaults(void *config)
+{
+    *(struct kap_config_sso *)config = (struct kap_config_sso){ .secret = KAP_STR(""),
+                                                                .groups_header = KAP_STR(""),
+                                                                .max_token_ns = 7 * 24 * KAP_HOUR };
+}
+
+static enum kap_status check_groups(const struct kap_config_sso *c, struct kap_error *err)
+{
+    const struct kap_strings lists[] = { c->admin, c->api, c->respond, c->read, c->config, c->write, c->exec, c->file };
+    size_t n = 0;
+    for (size_t i = 0; i < KAP_COUNT(lists); i++) {
+        for (size_t k = 0; k < lists[i].n; k++, n++) {
+            const struct kap_str group = kap_str_trim(lists[i].v[k]);
+            if (group.n == 0 || memchr(group.p, ',', group.n))
+                return kap_fail(err, KAP_EINVAL,
+                                "the group \"%.*s\" is empty or has a comma, which separates groups in the header",
+                                KAP_STR_ARG(group));
+            if (!c->groups_header.n && !kap_str_is(group, "*"))
+                return kap_fail(err, KAP_EINVAL, "the group \"%.*s\" needs groups-header", KAP_STR_ARG(group));
+        }
+    }
+    return n ? KAP_OK : kap_fail(err, KAP_EINVAL, "no group has a permission: set read-groups = [\"*\"], for example");
+}
+
+static enum kap_status check_section(const void *config, struct kap_error *err)
+{
+    const struct kap_config_sso *c = config;
+    if (!c->enabled)
+        return KAP_OK;
+    if (kap_str_trim(c->secret).n < MIN_SECRET_BYTES)
+        return kap_fail(err, KAP_EINVAL, "secret needs %d characters or more: openssl rand -hex 32", MIN_SECRET_BYTES);
+    if (c->max_token_ns < 0)
+        return kap_fail(err, KAP_EINVAL, "max-token-duration must not be negative");
+    return check_groups(c, err);
+}
+
+bool kap_config_has_sso_admins(const struct kap_config *config)
+{
+    const struct kap_config_sso *c = kap_config_section(config, "sso");
+    return c->enabled && c->admin.n;
+}
+
+static const struct kap_prop props[] = {
+    KEY(BOOL, struct kap_config_sso, enabled, "enabled",
+        "Sign in the user that a proxy names. Needs auth-enabled, user-header and trusted-proxies in [http]."),
+    SECRET(STRING, struct kap_config_sso, secret, "secret",
+           "The proxy sends it in " KAP_SSO_SECRET_HEADER ", or as the password of basic authentication."),
+    KEY(STRING, struct kap_config_sso, groups_header, "groups-header",
+        "Header with the user's groups, separated by commas, such as \"X-Forwarded-Groups\"."),
+    KEY(STRINGS, struct kap_config_sso, admin, "admin-groups",
+        "Groups of admins. In each list, \"*\" stands for all users."),
+    KEY(STRINGS, struct kap_config_sso, api, "api-groups", "Groups with the permission api."),
+    KEY(STRINGS, struct kap_config_sso, respond, "respond-groups", "Groups with the permission respond_api."),
+    KEY(STRINGS, struct kap_config_sso, read, "read-groups", "Groups with the permission read_api."),
+    KEY(STRINGS, struct kap_config_sso, config, "config-groups", "Groups with the permission config_api."),
+    KEY(STRINGS, struct kap_config_sso, write, "write-groups", "Groups with the permission write_points."),
+    KEY(STRINGS, struct kap_config_sso, exec, "exec-groups", "Groups with the permission exec_api."),
+    KEY(STRINGS, struct kap_config_sso, file, "file-groups", "Groups with the permission file_api."),
+    KEY(DURATION, struct kap_config_sso, max_token_ns, "max-token-duration",
+        "How long the tokens of these users are valid at most. 0: they have none."),
+    END,
+};
+
+const struct kap_section kap_sso_section = {
+    .name = "sso",
+    .doc = "Single sign-on by a proxy.",
+    .page = "operation/security.md#single-sign-on",
+    .size = sizeof(struct kap_config_sso),
+    .init = set_defaults,
+    .props = props,
+    .check = check_section,
+};

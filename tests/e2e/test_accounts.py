@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+"""Tokens, own passwords and single sign-on on two members, behind a real nginx with the configuration of the manual.
+
+usage: test_accounts.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
+"""
+import base64
+import http.client
+import json
+import os
+import pathlib
+import re
+import socket
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import ROOT, Cluster, free_ports, wait_for  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+SECRET, PROXY = '0123456789abcdef0123', '127.0.0.2'
+ADMIN = {'X-Forwarded-User': 'pat', 'X-Forwarded-Groups': 'platform', 'X-Kapacitor-Proxy-Secret': SECRET}
+SCRIPT = """dbrp "d"."r" stream|from()|alert().id('a').crit(lambda: TRUE).topic('t')|httpOut('out')"""
+# The second server responds as oauth2-proxy does: 202 with the user of a known cookie, or 401.
+NGINX = """daemon off; master_process off; user root; pid nginx.pid;
+events {}
+http {
+    access_log off;
+    client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
+    map $cookie__oauth2_proxy $known_groups { pat platform; ann+ops staff,dev; sam sre; }
+    server {
+        listen 127.0.0.1:%(port)d;
+        proxy_bind %(address)s;
+        location /oauth2/ { proxy_pass http://127.0.0.1:%(provider)d; proxy_pass_request_body off; proxy_set_header Content-Length ""; }
+        %(location)s
+    }
+    server {
+        listen 127.0.0.1:%(provider)d;
+        add_header X-Auth-Request-Email $cookie__oauth2_proxy@example.org always;
+        add_header X-Auth-Request-Groups $known_groups always;
+        location = /oauth2/sign_in { return 200 '{"error": "sign in"}'; }
+        location = /oauth2/auth { if ($cookie__oauth2_proxy = "") { return 401; } return 202; }
+    }
+}
+"""
+
+
+def read_example(language):
+    section = (ROOT / 'docs/operation/security.md').read_text().split('## Single sign-on\n')[1]
+    return re.search(f'```{language}\n(.*?)```', section, re.S)[1].replace('SECRET', SECRET).replace('10.0.0.5', PROXY)
+
+
+def request(port, method, path, body=None, headers=(), source='127.0.0.1'):
+    """The status, the JSON and the new cookie."""
+    connection = http.client.HTTPConnection('127.0.0.1', port, timeout=60, source_address=(source, 0))
+    try:
+        connection.request(method, '/kapacitor/v1' + path, body and json.dumps(body), dict(headers))
+        response = connection.getresponse()
+        return response.status, json.loads(response.read() or 'null'), {'Cookie': response.getheader('Set-Cookie', '').split(';')[0]}
+    finally:
+        connection.close()
+
+
+def basic(name, password):
+    return {'Authorization': 'Basic ' + base64.b64encode(f'{name}:{password}'.encode()).decode()}
+
+
+def bearer(token):
+    return {'Authorization': f'Bearer {token}'}
+
+
+def is_listening(port):
+    with socket.socket() as s:
+        return s.connect_ex(('127.0.0.1', port)) == 0
+
+
+class Accounts(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        http_section, sso = read_example('toml').split('[sso]')
+        cluster = Cluster(BUILD, ('serverA', 'serverB'), '[auth]\n  bcrypt-cost = 4\n[sso]' + sso)
+        cls.addClassCleanup(cluster.__exit__, None, None, None)
+        cls.a, cls.b = cluster.members
+        for member in cluster.members:
+            member.config.write_text(member.config.read_text().replace('[http]\n', http_section))
+            member.set_task_redundancy(1)
+        cluster.start()
+        token = cls.administer('POST', '/cluster/join-token', member=cls.b)['join-token']
+        cls.administer('POST', '/cluster/members', {'rpc-address': cls.b.rpc_address, 'join-token': token})
+        cls.port, provider = free_ports(2)
+        location = read_example('nginx').replace('http://kapacitor:9092', cls.a.url)
+        (cluster.folder / 'nginx.conf').write_text(NGINX % {'port': cls.port, 'provider': provider, 'address': PROXY, 'location': location})
+        nginx = subprocess.Popen(['nginx', '-p', cluster.folder, '-c', 'nginx.conf', '-e', 'stderr'])
+        cls.addClassCleanup(nginx.wait)
+        cls.addClassCleanup(nginx.kill)
+        wait_for('nginx listens', lambda: is_listening(cls.port) and is_listening(provider))
+
+    @classmethod
+    def administer(cls, method, path, body=None, member=None):
+        status, response, _ = request((member or cls.a).http, method, path, body, ADMIN, PROXY)
+        assert status // 100 == 2, (path, status, response)
+        return response
+
+    def add_user(self, name, *permissions):
+        self.administer('POST', '/users', {'name': name, 'password': 'pw', 'permissions': permissions})
+
+    def browse(self, user, method, path, body=None, headers=()):
+        return request(self.port, method, path, body, {'Cookie': f'_oauth2_proxy={user}', **dict(headers)})[:2]
+
+    def run_client(self, login, *args, token='', text='', code=0, program='kapacitor'):
+        done = subprocess.run([BUILD / 'cmd' / program, '-url', self.a.url.replace('//', f'//{login}'), *args], input=text, text=True,
+                              capture_output=True, timeout=60, env=os.environ | {'KAPACITOR_TOKEN': token})
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stderr if code else done.stdout
+
+    def read_audit(self, query):
+        return [(c['user'], c['kind'], c['id'], c['change']) for c in self.administer('GET', f'/audit?{query}')['changes']][::-1]
+
+    def test_a_revoked_token_stays_revoked_on_all_members(self):
+        self.add_user('bob', 'all')
+        line = self.run_client('bob:pw@', 'token', 'add', 'ci', '-permission', 'respond_api', '-for', '2d')
+        token = line.strip()
+        self.run_client('', 'silence', 'add', '-topic', 'quiet', '1h', token=line)
+        self.run_client('', 'member', 'list', token=token, program='kapacitor-ctl')
+        self.assertIn('a token cannot manage', self.run_client('', 'token', 'add', 'more', token=token, code=3))
+        self.assertRegex(self.run_client('bob:pw@', 'token', 'list', token=token), r'\nbob +ci +20\S+Z +respond_api\n$')
+        wait_for('the other member accepts it', lambda: request(self.b.http, 'GET', '/me', None, bearer(token))[0] == 200)
+        self.b.stop()
+        self.assertEqual([f for f in self.b.folder.rglob('*') if f.is_file() and token[4:].encode() in f.read_bytes()], [])
+        self.assertIn('bob has no token "typo"', self.run_client('bob:pw@', 'token', 'revoke', 'typo', 'ci', code=3))
+        self.b.start()
+        wait_for('the member that missed it refuses it', lambda: request(self.b.http, 'GET', '/me', None, bearer(token))[0] == 401)
+        later = self.administer('POST', '/tokens', {'name': 'ci', 'user': 'bob'}, self.b)['token']
+        wait_for('its changes have arrived', lambda: request(self.a.http, 'GET', '/me', None, bearer(later))[0] == 200)
+        self.assertEqual([request(m.http, 'GET', '/me', None, bearer(token))[0] for m in (self.a, self.b)], [401, 401])
+        self.assertEqual(self.browse('pat', 'GET', '/tasks', None, bearer(token))[0], 401)
+        created, used, deleted = self.read_audit('user=bob')
+        self.assertEqual((created, used[:2], deleted),
+                         (('bob', 'token', 'bob/ci', 'created'), ('bob (token ci)', 'silence'), ('bob', 'token', 'bob/ci', 'deleted')))
+        self.assertNotIn(token, self.a.log.read_text())
+
+    def test_users_manage_only_their_own_tokens(self):
+        self.add_user('sam@example.org', 'read_api')
+        stored = basic('sam@example.org', 'pw')
+        for body, status in (({'permissions': ['respond_api']}, 403), ({'user': 'pat'}, 403), ({'permissions': 'none'}, 400), ({'duration': 60}, 400),
+                             ({'duration': '0s'}, 400), ({'duration': '9999d'}, 400), ({'name': 'a/b'}, 400), ({'expires': '1d'}, 400), ({}, 200), ({}, 409)):
+            self.assertEqual(request(self.a.http, 'POST', '/tokens', {'name': 'own'} | body, stored)[0], status, body)
+        # The proxy's user of the same name is somebody else.
+        self.assertEqual(self.browse('sam', 'GET', '/tokens'), (200, {'tokens': []}))
+        self.assertEqual([self.browse(user, 'DELETE', '/tokens/own?user=sam@example.org')[0] for user in ('sam', 'ann+ops', 'pat')], [404, 403, 204])
+        self.assertEqual(self.browse('sam', 'POST', '/me/password', {'password': 'new', 'current-password': 'pw'})[0], 400)
+        self.assertIn('max-token-duration', self.browse('sam', 'POST', '/tokens', {'name': 'own', 'duration': '8d'})[1]['error'])
+        token = self.browse('sam', 'POST', '/tokens', {'name': 'own'})[1]['token']
+        self.assertEqual(request(self.a.http, 'GET', '/me', None, bearer(token))[1]['rights'], ['api'])
+
+    def test_users_change_their_own_password(self):
+        self.add_user('eve', 'read_api')
+        self.run_client('eve:pw@', 'user', 'change', 'eve', '-password', '-permission', 'api', text='second\n', code=3)
+        self.run_client('eve:pw@', 'user', 'change', 'eve', '-password', text='second\n')
+        here, other = (request(self.a.http, 'POST', '/login', {'name': 'eve', 'password': 'second'})[2] for _ in range(2))
+        for body, headers in (({}, {}), ({'current-password': 'pw'}, {}), ({}, basic('eve', 'guess'))):
+            self.assertEqual(request(self.a.http, 'POST', '/me/password', {'password': 'third'} | body, here | headers)[0], 403)
+        here = request(self.a.http, 'POST', '/me/password', {'password': 'third', 'current-password': 'second'}, here)[2]
+        self.assertEqual([request(self.a.http, 'GET', '/templates', None, h)[0] for h in (here, other, basic('eve', 'third'))], [200, 401, 200])
+        self.assertEqual(self.read_audit('user=eve'), [('eve', 'user', 'eve', 'changed')] * 2)
+
+    def test_a_responder_works_behind_nginx(self):
+        me = self.browse('ann+ops', 'GET', '/me', None, ADMIN)[1]
+        self.assertEqual([me[key] for key in ('name', 'login', 'admin', 'may-change', 'may-respond')], ['ann+ops@example.org', 'proxy', False, False, True])
+        self.administer('POST', '/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'log', 'options': {'path': str(self.a.folder / 'pages')}}]})
+        self.administer('POST', '/oncall/schedules', {'id': 'ops', 'rotations': [{'people': ['ann'], 'change': 'mon 09:00', 'from': '2024-01-01'}]})
+        self.assertEqual(self.browse('ann+ops', 'GET', '/oncall/people/ann')[1]['contacts'][0]['options'], {})
+        status, shift = self.browse('ann+ops', 'POST', '/oncall/overrides', {'schedule': 'ops', 'person': 'ann', 'from': '2100-01-01', 'to': '2100-01-02'})
+        self.assertEqual(status, 200, shift)
+        paths = ('overrides/' + shift['id'], 'schedules/ops', 'overrides/../schedules/ops', 'overrides%2F/schedules/ops')
+        self.assertEqual([self.browse('ann+ops', 'DELETE', f'/oncall/{path}')[0] // 100 for path in paths], [2, 4, 4, 4])
+        self.assertEqual([r[3] for r in self.read_audit('user=ann%2Bops@example.org')], ['created', 'deleted'])
+        self.assertEqual(self.browse('pat', 'DELETE', '/oncall/schedules/ops', None, {'Origin': 'http://other.example'})[0], 403)
+        self.assertEqual(self.browse('pat', 'DELETE', '/oncall/schedules/ops', None, {'Origin': f'http://127.0.0.1:{self.port}'})[0], 204)
+
+    def test_headers_of_other_clients_have_no_effect(self):
+        """One member runs the task, so the other one forwards the requests for it."""
+        self.add_user('writer', 'write_points')
+        self.administer('POST', '/tasks', {'id': 'one', 'script': SCRIPT, 'status': 'enabled'})
+        path, no_secret = '/tasks/one/out', ADMIN | {'X-Kapacitor-Proxy-Secret': SECRET[:-1] + 'x'}
+        for member in (self.a, self.b):
+            wait_for('the proxy gets the output', lambda m=member: request(m.http, 'GET', path, None, ADMIN, PROXY)[0] == 200)
+            wait_for('the user is known', lambda m=member: request(m.http, 'GET', '/users/writer', None, ADMIN, PROXY)[0] == 200)
+            for source, headers, cause in (('127.0.0.1', ADMIN | {'X-Forwarded-For': PROXY, 'X-Real-IP': PROXY}, 'trusted-proxies'),
+                                           (PROXY, no_secret, 'not the secret'), (PROXY, ADMIN | {'x-forwarded-groups': 'dev'}, 'more than once'),
+                                           (PROXY, ADMIN | {'X-Forwarded-User': 'j\xfcrgen'}, 'UTF-8')):
+                status, response, _ = request(member.http, 'GET', path, None, headers, source)
+                self.assertEqual((status, cause in response['error']), (401, True), response)
+                self.assertEqual(request(member.http, 'GET', path, None, headers | basic('writer', 'pw'), source)[0], 403)
+        self.assertEqual(request(self.a.http, 'GET', '/users', None, no_secret | basic('pat', SECRET), PROXY)[0], 200)
+        self.assertEqual(self.browse('', 'GET', path, None, ADMIN), (403, {'error': 'sign in'}))
+        self.assertIn('guest@example.org does not have', self.browse('guest', 'GET', path, None, ADMIN)[1]['error'])
+        self.assertEqual(request(self.a.http, 'POST', '/users', {'name': 'first', 'password': 'pw', 'type': 'admin'})[0], 401)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + sys.argv[3:])

@@ -1,0 +1,91 @@
+/* Named tokens: their end, and their permissions when their user changes. */
+#include "test.h"
+
+#include "config/definitions/tokens.h"
+
+static struct kap_definitions *definitions;
+static struct kap_users *users;
+static struct kap_arena *arena;
+static struct kap_error err;
+static struct kap_buf secret;
+static struct kap_token found;
+static const struct kap_user bob = { { "bob", 3 }, true, 0 };
+
+static enum kap_status add_token(const char *name, int64_t now_ns)
+{
+    const struct kap_token token = { kap_str(name), bob, false, now_ns, now_ns + 100 };
+    kap_buf_reset(&secret);
+    return kap_tokens_create(users, &token, &secret, &err);
+}
+
+static bool is_valid(int64_t now_ns)
+{
+    return kap_tokens_verify(users, kap_buf_str(&secret), now_ns, arena, &found, &err) == KAP_OK;
+}
+
+static int start(void **cmocka_state)
+{
+    definitions = kap_definitions_memory();
+    arena = kap_arena_new();
+    OK(kap_users_new(definitions, 4, &users, &err), &err);
+    OK(kap_users_create(users, &bob, KAP_STR("pw"), &err), &err);
+    OK(add_token("ci", 100), &err);
+    return 0;
+}
+
+static int stop(void **cmocka_state)
+{
+    kap_buf_done(&secret);
+    kap_users_free(users);
+    kap_arena_free(arena);
+    kap_definitions_memory_free(definitions);
+    return 0;
+}
+
+TEST_WITH(a_token_outlasts_a_restart_and_expires, start, stop)
+{
+    kap_users_free(users);
+    OK(kap_users_new(definitions, 4, &users, &err), &err);
+    assert_true(is_valid(199) && found.user.admin);
+    assert_false(is_valid(200));
+    assert_string_equal(err.msg, "the token \"ci\" has expired");
+    secret.p[secret.n - 1] ^= 1;
+    assert_false(is_valid(199));
+}
+
+TEST_WITH(a_token_loses_the_permissions_that_its_user_loses, start, stop)
+{
+    const bool admin = false;
+    const unsigned permissions = KAP_PERMIT_RESPOND;
+    const struct kap_user_change change = { KAP_STR("new"), &admin, &permissions };
+    OK(kap_users_update(users, bob.name, &change, &err), &err);
+    assert_true(is_valid(150));
+    assert_false(found.user.admin || kap_users_has_admin(users));
+    assert_int_equal(found.user.permissions, KAP_PERMIT_RESPOND);
+}
+
+TEST_WITH(a_new_user_does_not_get_the_tokens_of_a_removed_one, start, stop)
+{
+    struct kap_token *all;
+    OK(kap_definitions_drop(definitions, KAP_DEFINITION_USER, bob.name, &err), &err); /* as release 0.3.0 does */
+    assert_false(is_valid(150));
+    OK(kap_users_create(users, &bob, KAP_STR("pw"), &err), &err);
+    assert_false(is_valid(150));
+    OK(add_token("ci", 100), &err);
+    OK(kap_users_drop(users, bob.name, &err), &err);
+    assert_int_equal(kap_tokens_list(users, &(struct kap_token_filter){ 0 }, arena, &all), 0);
+}
+
+TEST_WITH(expired_tokens_free_their_names_and_places, start, stop)
+{
+    for (int i = 1; i < KAP_TOKENS_PER_USER; i++)
+        OK(add_token(kap_arena_printf(arena, "t%d", i), 150), &err);
+    assert_int_equal(add_token("ci", 199), KAP_EEXIST);
+    assert_int_equal(add_token("more", 199), KAP_ELIMIT);
+    OK(add_token("ci", 200), &err);
+}
+
+int main(void)
+{
+    return run_all_tests(NULL, NULL);
+}
