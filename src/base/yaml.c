@@ -95,8 +95,32 @@ struct reader {
     size_t values;  /* read so far, aliases as often as they stand there */
     size_t aliased; /* of these, by aliases */
     struct kap_map *anchors;
+    struct kap_map *lines; /* by struct place; NULL: only the first document is read, without its lines */
     struct kap_error *err;
 };
+
+struct place {
+    uint64_t value, key; /* an address, and a hash or 0 */
+};
+
+static struct place make_place(const json_t *value, const char *key)
+{
+    return (struct place){ (uintptr_t)value, key ? kap_str_hash(kap_str(key)) : 0 };
+}
+
+static void note_line(const struct reader *r, const json_t *value, const char *key, size_t line)
+{
+    if (!r->lines || json_is_null(value))
+        return;
+    const struct place at = make_place(value, key);
+    (void)kap_map_put(r->lines, kap_strn((const char *)&at, sizeof at), (void *)(uintptr_t)line);
+}
+
+size_t kap_yaml_find_line(const struct kap_map *lines, const json_t *value, const char *key)
+{
+    const struct place at = make_place(value, key);
+    return (uintptr_t)kap_map_get(lines, kap_strn((const char *)&at, sizeof at));
+}
 
 static enum kap_status fail_at(const struct reader *r, const yaml_mark_t *at, const char *why)
 {
@@ -225,7 +249,8 @@ static bool is_plain(const yaml_event_t *ev)
 static enum kap_status read_scalar(struct reader *r, const yaml_event_t *ev, const char *key, json_t **ret)
 {
     const struct kap_str s = kap_strn((const char *)ev->data.scalar.value, ev->data.scalar.length);
-    const bool is_text = r->is_text && r->is_text(key) && (s.n == 0 || !is_one_of(s, null, KAP_COUNT(null)));
+    const bool is_null = is_one_of(s, null, KAP_COUNT(null));
+    const bool is_text = r->lines ? !is_null : r->is_text && r->is_text(key) && (s.n == 0 || !is_null);
     *ret = is_plain(ev) && !is_text ? read_plain(s) : json_stringn(s.p, s.n);
     return *ret ? KAP_OK : fail_at(r, &ev->start_mark, "text is not valid UTF-8");
 }
@@ -248,15 +273,23 @@ static enum kap_status read_sequence(struct reader *r, const char *key, int dept
     return KAP_OK;
 }
 
+static bool merge_object(const struct reader *r, json_t *into, json_t *from)
+{
+    for (void *it = r->lines ? json_object_iter(from) : NULL; it; it = json_object_iter_next(from, it)) {
+        const char *key = json_object_iter_key(it);
+        if (!json_object_get(into, key))
+            note_line(r, into, key, kap_yaml_find_line(r->lines, from, key));
+    }
+    return json_object_update_missing(into, from) == 0;
+}
+
 /* What stands beside `<<` wins, and of a list the first. */
 static enum kap_status merge(const struct reader *r, const yaml_mark_t *at, json_t *into, json_t *from)
 {
-    if (json_is_object(from)) {
-        json_object_update_missing(into, from);
+    if (merge_object(r, into, from))
         return KAP_OK;
-    }
     for (size_t i = 0; i < json_array_size(from); i++)
-        if (json_object_update_missing(into, json_array_get(from, i)) != 0)
+        if (!merge_object(r, into, json_array_get(from, i)))
             return fail_at(r, at, "only maps can be merged");
     return json_is_array(from) ? KAP_OK : fail_at(r, at, "only maps can be merged");
 }
@@ -295,16 +328,32 @@ static enum kap_status read_member(struct reader *r, const yaml_event_t *name, i
         json_decref(v);
         return st;
     }
+    note_line(r, into, key, name->start_mark.line + 1);
     return json_object_set_new(into, key, v) == 0 ? KAP_OK : fail_at(r, &name->start_mark, "key is not valid UTF-8");
 }
 
-static enum kap_status read_mapping(struct reader *r, int depth, json_t *into)
+static enum kap_status refuse_repeated_key(const struct reader *r, const yaml_event_t *name, json_t *seen)
+{
+    const char *key = name->type == YAML_SCALAR_EVENT ? (const char *)name->data.scalar.value : NULL;
+    if (!seen || !key || strcmp(key, "<<") == 0)
+        return KAP_OK;
+    if (json_object_get(seen, key))
+        return kap_fail(r->err, KAP_EINVAL, "yaml: line %zu: the key \"%s\" is repeated", name->start_mark.line + 1,
+                        key);
+    json_object_set_new(seen, key, json_true());
+    return KAP_OK;
+}
+
+/* `seen` gets the keys that are not merged. NULL: keys may be repeated. */
+static enum kap_status read_mapping(struct reader *r, int depth, json_t *into, json_t *seen)
 {
     for (bool more = true; more;) {
         yaml_event_t ev;
         KAP_TRY(next(r, &ev));
         more = ev.type != YAML_MAPPING_END_EVENT;
-        const enum kap_status st = more ? read_member(r, &ev, depth, into) : KAP_OK;
+        enum kap_status st = refuse_repeated_key(r, &ev, seen);
+        if (more && st == KAP_OK)
+            st = read_member(r, &ev, depth, into);
         yaml_event_delete(&ev);
         KAP_TRY(st);
     }
@@ -333,13 +382,16 @@ static enum kap_status read_node(struct reader *r, const yaml_event_t *ev, const
     } else {
         anchor = ev->data.mapping_start.anchor;
         v = json_object();
-        st = read_mapping(r, depth + 1, v);
+        json_t *seen = r->lines ? json_object() : NULL;
+        st = read_mapping(r, depth + 1, v, seen);
+        json_decref(seen);
     }
     if (st != KAP_OK) {
         json_decref(v);
         return st;
     }
     keep_anchor(r, anchor, v, r->values - before);
+    note_line(r, v, NULL, ev->start_mark.line + 1);
     *ret = v;
     return KAP_OK;
 }
@@ -350,7 +402,8 @@ static enum kap_status read_document(struct reader *r, json_t **ret)
         yaml_event_t ev;
         KAP_TRY(next(r, &ev));
         enum kap_status st = KAP_OK;
-        const bool begins = ev.type == YAML_STREAM_START_EVENT || ev.type == YAML_DOCUMENT_START_EVENT;
+        const bool begins = ev.type == YAML_STREAM_START_EVENT || ev.type == YAML_DOCUMENT_START_EVENT ||
+                            ev.type == YAML_DOCUMENT_END_EVENT;
         if (ev.type == YAML_STREAM_END_EVENT)
             st = kap_fail(r->err, KAP_ENOTFOUND, "yaml: no document: the text is empty");
         else if (ev.type == YAML_SCALAR_EVENT)
@@ -363,6 +416,15 @@ static enum kap_status read_document(struct reader *r, json_t **ret)
         if (!begins)
             return st;
     }
+}
+
+static enum kap_status read_documents(struct reader *r, json_t *into)
+{
+    enum kap_status st;
+    for (json_t *one = NULL; (st = read_document(r, &one)) == KAP_OK;)
+        if (!json_is_null(one))
+            json_array_append_new(into, one);
+    return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
 /* Numbers and booleans that a JSON file has where a text belongs, "id": 7. */
@@ -419,22 +481,23 @@ static enum kap_status read_json(struct kap_str text, kap_yaml_is_text_fn is_tex
     return KAP_OK;
 }
 
-static enum kap_status read_yaml(struct kap_str text, kap_yaml_is_text_fn is_text, json_t **ret, struct kap_error *err)
+static enum kap_status read_yaml(struct kap_str text, kap_yaml_is_text_fn is_text, struct kap_map *lines, json_t **ret,
+                                 struct kap_error *err)
 {
-    struct reader r = { .text = text, .is_text = is_text, .err = err };
+    struct reader r = { .text = text, .is_text = is_text, .lines = lines, .err = err };
     r.anchors = kap_map_new();
     if (!yaml_parser_initialize(&r.parser))
         return kap_fail(err, KAP_EINTERNAL, "out of memory");
     yaml_parser_set_input_string(&r.parser, (const unsigned char *)text.p, text.n);
-    json_t *tree = NULL;
-    const enum kap_status st = read_document(&r, &tree);
+    json_t *tree = lines ? json_array() : NULL;
+    const enum kap_status st = lines ? read_documents(&r, tree) : read_document(&r, &tree);
     yaml_parser_delete(&r.parser);
     void *anchor;
     for (size_t i = 0; kap_map_next(r.anchors, &i, NULL, &anchor);)
         free_anchor(anchor);
     kap_map_free(r.anchors);
     if (st == KAP_OK)
-        *ret = r.aliased ? json_deep_copy(tree) : json_incref(tree);
+        *ret = r.aliased && !lines ? json_deep_copy(tree) : json_incref(tree);
     json_decref(tree);
     return st;
 }
@@ -455,22 +518,51 @@ static bool empty_rows(struct kap_str text, struct kap_buf *out)
     return any;
 }
 
-enum kap_status kap_yaml_read(struct kap_str text, kap_yaml_is_text_fn is_text, json_t **ret, struct kap_error *err)
+static enum kap_status read_text(struct kap_str text, kap_yaml_is_text_fn is_text, struct kap_map *lines, json_t **ret,
+                                 struct kap_error *err)
 {
     const size_t mark = kap_utf8_mark(text);
     text = kap_strn(text.p + mark, text.n - mark);
     if (text.n > KAP_YAML_BYTES)
         return kap_fail(err, KAP_ELIMIT, "yaml: larger than %d bytes", KAP_YAML_BYTES);
-    enum kap_status st = read_json(text, is_text, ret, err);
+    enum kap_status st = lines ? KAP_ENOTFOUND : read_json(text, is_text, ret, err);
     if (st != KAP_ENOTFOUND)
         return st;
     KAP_AUTO_BUF struct kap_buf mended = { 0 };
     struct kap_error again;
-    st = read_yaml(text, is_text, ret, err);
+    st = read_yaml(text, is_text, lines, ret, err);
     if (st == KAP_EINVAL && empty_rows(text, &mended) &&
-        read_yaml(kap_buf_str(&mended), is_text, ret, &again) == KAP_OK)
+        read_yaml(kap_buf_str(&mended), is_text, lines, ret, &again) == KAP_OK)
         return KAP_OK;
     return st;
+}
+
+enum kap_status kap_yaml_read(struct kap_str text, kap_yaml_is_text_fn is_text, json_t **ret, struct kap_error *err)
+{
+    return read_text(text, is_text, NULL, ret, err);
+}
+
+enum kap_status kap_yaml_read_located(struct kap_str text, json_t **ret, struct kap_map **ret_lines,
+                                      struct kap_error *err)
+{
+    struct kap_map *lines = kap_map_new();
+    const enum kap_status st = read_text(text, NULL, lines, ret, err);
+    if (st == KAP_OK)
+        *ret_lines = lines;
+    else
+        kap_map_free(lines);
+    return st;
+}
+
+enum kap_status kap_yaml_name_file(struct kap_error *err, const char *path)
+{
+    const struct kap_error was = *err;
+    const struct kap_str prefix = KAP_STR("yaml: line ");
+    const char *line = was.msg + prefix.n;
+    const char *cause = kap_str_has_prefix(kap_str(was.msg), prefix) ? strchr(line, ':') : NULL;
+    if (!cause)
+        return kap_wrap(err, "%s", path);
+    return kap_fail(err, was.status, "%s:%.*s%s", path, (int)strspn(line, "0123456789"), line, cause);
 }
 
 /* --- writing --- */

@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/map.h"
 
 #include <jansson.h>
 
@@ -19,6 +20,15 @@ typedef bool (*kap_yaml_is_text_fn)(const char *key);
  * aliases and merges (`<<`) are followed. `is_text` may be NULL. KAP_EINVAL with line and column; KAP_ELIMIT: too large or
  * too deep; KAP_ENOTFOUND: there is no document, but remarks at most. */
 enum kap_status kap_yaml_read(struct kap_str text, kap_yaml_is_text_fn is_text, json_t **ret, struct kap_error *err);
+
+/* For files of Prometheus and Alertmanager: an array of all documents that are not empty. Each scalar is a text or null, a key
+ * may not be repeated, and an alias shares the tree of its anchor. *ret_lines is for kap_yaml_find_line() and kap_map_free(). */
+enum kap_status kap_yaml_read_located(struct kap_str text, json_t **ret, struct kap_map **ret_lines,
+                                      struct kap_error *err);
+/* The line of a member's key, or with `key` NULL that of the value itself. 0: not known, as for null. */
+size_t kap_yaml_find_line(const struct kap_map *lines, const json_t *value, const char *key);
+/* Changes a message of the readers to "PATH:LINE: cause", and returns its status. */
+enum kap_status kap_yaml_name_file(struct kap_error *err, const char *path);
 
 /* Appends. KAP_EINVAL: a text that YAML cannot hold. */
 enum kap_status kap_yaml_write(const json_t *tree, struct kap_buf *out, struct kap_error *err);

@@ -263,3 +263,27 @@ int main(void)
 {
     return run_all_tests(NULL, NULL);
 }
+
+TEST(located_documents_have_the_lines_of_merged_and_own_keys)
+{
+    json_t *all;
+    struct kap_map *lines;
+    struct kap_error err;
+    OK(kap_yaml_read_located(
+           KAP_STR(
+               "\xef\xbb\xbf---\r\n---\r\na: &a\r\n  x: 010\r\n  y: no\r\nb:\r\n  <<: *a\r\n  y:\r\n---\r\n- z\r\n"),
+           &all, &lines, &err),
+       &err);
+    const json_t *b = json_object_get(json_array_get(all, 0), "b");
+    assert_int_equal(json_array_size(all), 2);
+    assert_string_equal(json_string_value(json_object_get(b, "x")), "010");
+    assert_true(json_is_null(json_object_get(b, "y")));
+    assert_int_equal(kap_yaml_find_line(lines, b, "x"), 4);
+    assert_int_equal(kap_yaml_find_line(lines, b, "y"), 8);
+    assert_int_equal(kap_yaml_find_line(lines, json_array_get(json_array_get(all, 1), 0), NULL), 10);
+    json_decref(all);
+    kap_map_free(lines);
+    assert_int_equal(kap_yaml_read_located(KAP_STR("a: 1\n---\nb: 1\nb: 2\n"), &all, &lines, &err), KAP_EINVAL);
+    assert_int_equal(kap_yaml_name_file(&err, "f.yml"), KAP_EINVAL);
+    assert_string_equal(err.msg, "f.yml:4: the key \"b\" is repeated");
+}
