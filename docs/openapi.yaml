@@ -2844,7 +2844,7 @@ paths:
       parameters:
       - {name: from, in: query, schema: {type: string, format: date-time}, description: 'Default: 7 days ago.'}
       - {name: user, in: query, schema: {type: string}}
-      - {name: kind, in: query, schema: {type: string}, description: 'task, template, handler, silence, config, user, database, on-call, or the first part of the path of a request.'}
+      - {name: kind, in: query, schema: {type: string}, description: 'task, template, handler, silence, inhibition, config, user, database, on-call, or the first part of the path of a request.'}
       - {name: id, in: query, schema: {type: string}, description: 'Of a handler: TOPIC/ID. Of a configuration: SECTION/ELEMENT.'}
       - {name: offset, in: query, schema: {type: integer, default: 0}}
       - {name: limit, in: query, schema: {type: integer, default: 100}}

@@ -99,9 +99,11 @@ static enum kap_status put(struct kap_client *c, const struct definition *d, con
     /* it takes up its new definition, what did not change in it keeps its state */
     if (had && d->kind == DEFINITION_TASK)
         json_object_set_new(body, "reload", json_true());
-    if (given.note && d->kind != DEFINITION_HANDLER)
+    if (given.note && d->kind <= DEFINITION_TASK)
         json_object_set_new(body, "note", json_string(given.note));
-    if (!had)
+    if (d->kind == DEFINITION_INHIBITION)
+        st = kap_client_json(c, "PUT", one.p, body, NULL, err);
+    else if (!had)
         st = kap_client_json(c, "POST", all.p, body, NULL, err);
     else
         st = kap_client_json(c, d->kind == DEFINITION_HANDLER ? "PUT" : "PATCH", one.p, body, NULL, err);
@@ -306,6 +308,9 @@ static int apply(struct kap_client *c, const struct kap_command *self, char **ar
     apply_access(c, dir, &r); /* tasks may need the configuration */
     check_layout(dir, &wanted, &r);
     validate(c, &wanted, &r);
+    for (size_t i = 0; i < wanted.n; i++) /* A new handler is sent the open alerts that are not inhibited. */
+        if (wanted.v[i].kind == DEFINITION_INHIBITION)
+            apply_one(c, &wanted.v[i], definitions_find(&had, DEFINITION_INHIBITION, wanted.v[i].id), &r);
     for (size_t i = 0; i < wanted.n && wanted.v[i].kind <= DEFINITION_HANDLER; i++) {
         const struct definition *d = &wanted.v[i];
         apply_one(c, d, definitions_find(&had, d->kind, d->id), &r);
@@ -327,7 +332,8 @@ static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_BOOL, "plan", &given.plan, "Show what would change and change nothing." },
     { KAP_FLAG_STRING, "note", &given.note, "The reason for the changes; `kapacitor versions` shows it." },
     { KAP_FLAG_BOOL, "prune", &given.prune,
-      "Remove the tasks, templates, handlers, people and schedules that their folder lacks, if it exists." },
+      "Remove the tasks, templates, handlers, inhibitions, people and schedules that their folder lacks, if it "
+      "exists." },
     { KAP_FLAG_BOOL, "secrets", &given.secrets,
       "Also write passwords and other secrets that are set already: they cannot be compared." },
     KAP_JSON_FLAG,

@@ -287,6 +287,8 @@ static enum kap_status add_tree(struct check_run *r, const char *path, struct ka
         return apply_check_file("config", path, err);
     } else if (json_object_get(first, "topic") || json_object_get(first, "kind")) {
         definitions_add_file(&r->files, DEFINITION_HANDLER, path);
+    } else if (json_object_get(first, "target") || is_in_folder(path, "inhibitions")) {
+        definitions_add_file(&r->files, DEFINITION_INHIBITION, path);
     } else if (json_object_get(first, "contacts") || is_in_folder(path, "people")) {
         definitions_add_file(&r->files, DEFINITION_PERSON, path);
     } else if (json_object_get(first, "rotations") || json_object_get(first, "calendar") ||

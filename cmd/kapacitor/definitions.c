@@ -10,6 +10,7 @@
 #include "base/yaml.h"
 #include "client/program.h"
 #include "commands.h"
+#include "config/definitions/inhibitions.h"
 #include "oncall/read.h"
 #include "server/registry.h"
 #include "lang/pipeline/handler.h"
@@ -24,6 +25,7 @@ const struct definition_names definition_names[DEFINITION_KINDS] = {
     [DEFINITION_TEMPLATE] = { "template", "templates", "/templates" },
     [DEFINITION_TASK] = { "task", "tasks", "/tasks" },
     [DEFINITION_HANDLER] = { "handler", "handlers", "/alerts/topics" },
+    [DEFINITION_INHIBITION] = { "inhibition", "inhibitions", "/alerts/inhibitions" },
     [DEFINITION_PERSON] = { "person", "people", "/oncall/people" },
     [DEFINITION_SCHEDULE] = { "schedule", "schedules", "/oncall/schedules" },
 };
@@ -145,6 +147,8 @@ static enum kap_status read_one(struct definition *d, struct kap_error *err)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     KAP_TRY(kap_program_read(d->path, &text, err));
     const struct kap_str s = kap_buf_str(&text);
+    if (d->kind == DEFINITION_INHIBITION)
+        return kap_inhibition_read_file(kap_str(d->id), s, &d->body, err);
     if (d->kind > DEFINITION_HANDLER)
         return kap_on_call_read_file(s, kap_str(d->id), &d->body, err);
     if (!kap_str_has_extension(kap_str(d->path), ".tick"))
@@ -264,8 +268,9 @@ enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
         if (access(folder, F_OK) == 0)
             return KAP_OK;
     }
-    return kap_fail(err, KAP_EINVAL,
-                    "it has none of the folders tasks, templates, handlers, people, schedules, users and config");
+    return kap_fail(
+        err, KAP_EINVAL,
+        "it has none of the folders tasks, templates, handlers, inhibitions, people, schedules, users and config");
 }
 
 /* Backups, such as cpu.tick.bak and cpu.tick~, are left out on purpose. */
@@ -317,7 +322,7 @@ static enum kap_status read_folder(const char *dir, enum definition_kind kind, s
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, definition_names[kind].folder);
     struct dirent **entries = NULL;
     const int n = scandir(folder, &entries, NULL, alphasort);
-    if (n < 0 && errno != ENOENT && kind <= DEFINITION_HANDLER)
+    if (n < 0 && errno != ENOENT && kind <= DEFINITION_INHIBITION)
         return kap_fail(err, KAP_EIO, "cannot read %s: %s", folder, strerror(errno));
     all->has_folder[kind] = n >= 0;
     all->ignored[kind] = find_nested(kind, folder, 0);
@@ -430,6 +435,18 @@ static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *
     return st;
 }
 
+/* Kapacitor 1.x and release 0.3.0 have none. */
+static enum kap_status fetch_inhibitions(struct kap_client *c, struct definitions *all, struct kap_error *err)
+{
+    static const char *const members[] = { "source", "target", "equal", NULL };
+    json_t *answer = NULL;
+    const enum kap_status st = kap_client_json(c, "GET", definition_names[DEFINITION_INHIBITION].list, NULL, &answer,
+                                               err);
+    take_list(all, DEFINITION_INHIBITION, json_object_get(answer, "inhibitions"), NULL, members);
+    json_decref(answer);
+    return st == KAP_ENOTFOUND ? KAP_OK : st;
+}
+
 /* Servers before Kapacitor 1.7 return the template of a task only in a request for that task. */
 static enum kap_status fetch_tasks(struct kap_client *c, json_t **ret, struct kap_error *err)
 {
@@ -468,7 +485,10 @@ static enum kap_status fetch(struct kap_client *c, struct definitions *all, bool
     KAP_TRY(fetch_tasks(c, &list, err));
     take_list(all, DEFINITION_TASK, list, NULL, task_members);
     json_decref(list);
-    return handlers ? fetch_handlers(c, all, err) : KAP_OK;
+    if (!handlers)
+        return KAP_OK;
+    KAP_TRY(fetch_handlers(c, all, err));
+    return fetch_inhibitions(c, all, err);
 }
 
 static enum kap_status fetch_sorted(struct kap_client *c, bool handlers, struct definitions *ret, struct kap_error *err)

@@ -4,6 +4,7 @@
  *     DIR/tasks/NAME.tick                      the task NAME; the script names its databases
  *     DIR/tasks/NAME.json|.yaml|.yml           the task NAME: template-id or script, dbrps, vars, status
  *     DIR/handlers/ANY.json|.yaml|.yml         a topic handler with its topic and ID
+ *     DIR/inhibitions/NAME.json|.yaml|.yml     an inhibition by labels
  *     DIR/people/NAME.json|.yaml|.yml          a person who may be on call
  *     DIR/schedules/NAME.json|.yaml|.yml       a schedule of people who are on call
  *
@@ -17,6 +18,7 @@ enum definition_kind {
     DEFINITION_TEMPLATE,
     DEFINITION_TASK,
     DEFINITION_HANDLER,
+    DEFINITION_INHIBITION,
     DEFINITION_PERSON,
     DEFINITION_SCHEDULE,
     DEFINITION_KINDS
@@ -54,7 +56,7 @@ void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char
                                void *ctx);
 /* Broken files are entries with an error. KAP_EIO: there is no such directory. */
 enum kap_status definitions_read(const char *dir, struct definitions *ret, struct kap_error *err);
-/* Templates, tasks and handlers. */
+/* Templates, tasks, handlers and inhibitions. */
 enum kap_status definitions_fetch(struct kap_client *c, struct definitions *ret, struct kap_error *err);
 /* Only tasks and templates. */
 enum kap_status definitions_fetch_tasks(struct kap_client *c, struct definitions *ret, struct kap_error *err);

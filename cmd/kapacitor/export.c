@@ -45,7 +45,7 @@ static enum kap_status must_be_empty(const char *path, struct kap_error *err)
     return empty || given.force ? KAP_OK : kap_fail(err, KAP_ESTATE, "%s is not empty: -force writes into it", path);
 }
 
-/* The folders of people and schedules are made only if there are any. */
+/* The folders of inhibitions, people and schedules are made only if there are any. */
 static enum kap_status make_folders(const char *dir, const struct definitions *all, struct kap_error *err)
 {
     KAP_TRY(make_dir(dir, err));
@@ -212,7 +212,8 @@ static const struct kap_flag export_flags[] = {
 };
 
 const struct kap_command kap_export_commands[] = {
-    { "export", "Write all tasks, templates, handlers, people and schedules to a directory, as apply reads them.",
+    { "export",
+      "Write all tasks, templates, handlers, inhibitions, people and schedules to a directory, as apply reads them.",
       "[options] DIR", export_flags, export_definitions },
     { 0 },
 };

@@ -6,7 +6,9 @@
 #include "base/memory_size.h"
 #include "base/shadow.h"
 #include "cluster/input/known.h"
+#include "cluster/membership/cluster_api.h"
 #include "config/tls.h"
+#include "net/rpc/rpc.h"
 #include "server/backup.h"
 #include "server/notify.h"
 #include "server/routes.h"
@@ -295,6 +297,11 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
+static bool list_older_members(void *cluster, struct kap_buf *ret)
+{
+    return kap_cluster_list_older_members(cluster, KAP_RPC_PROTOCOL_MARKS, ret);
+}
+
 static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *err)
 {
     kap_daemon_begin(d, KAP_PART_HANDLERS);
@@ -302,6 +309,9 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
     kap_daemon_begin(d, KAP_PART_SILENCES);
     KAP_TRY(kap_stored_silences_new(d->definitions, kap_alerts_silences(d->alerts), &d->silences, err));
     kap_alerts_store_silences(d->alerts, d->silences);
+    d->inhibitions = (struct kap_stored_inhibitions){ d->definitions, kap_alerts_topics(d->alerts), list_older_members,
+                                                      d->cluster };
+    KAP_TRY(kap_stored_inhibitions_register(&d->inhibitions, err));
     const struct kap_config_auth *auth = kap_config_section(d->config, "auth");
     kap_daemon_begin(d, KAP_PART_USERS);
     KAP_TRY(kap_users_new(d->definitions, (int)auth->bcrypt_cost, &d->users, err));
@@ -388,6 +398,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .topics = kap_alerts_topics(d->alerts),
         .handlers = d->handlers,
         .silences = d->silences,
+        .inhibitions = &d->inhibitions,
         .oncall = d->oncall,
         .changes = d->changes,
         .history = d->history,

@@ -37,6 +37,7 @@
 #include "stream/engine/trimmer.h"
 #include "server/udf.h"
 #include "oncall/oncall.h"
+#include "config/definitions/inhibitions.h"
 #include "config/definitions/handlers.h"
 #include "config/definitions/silences.h"
 #include "config/definitions/users.h"
@@ -146,6 +147,7 @@ struct kap_daemon {
     struct kap_replays *replays;
     struct kap_topic_handlers *handlers;
     struct kap_stored_silences *silences;
+    struct kap_stored_inhibitions inhibitions;
     struct kap_oncall *oncall;
     struct kap_users *users;
     struct kap_auth *auth;

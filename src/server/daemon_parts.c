@@ -70,6 +70,7 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_SILENCES:
         kap_alerts_store_silences(d->alerts, NULL);
         kap_stored_silences_free(d->silences);
+        kap_definitions_unregister(d->definitions, KAP_DEFINITION_INHIBITION);
         break;
     case KAP_PART_HANDLERS: kap_topic_handlers_free(d->handlers); break;
     case KAP_PART_REPLAYS: kap_replays_free(d->replays); break;

@@ -39,6 +39,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_incidents,
                                             kap_routes_oncall,
                                             kap_routes_alert_why,
+                                            kap_routes_inhibitions,
                                             kap_routes_alert_route,
                                             kap_routes_answers,
                                             kap_routes_handler_kinds,

@@ -70,6 +70,11 @@ static struct kap_str label(const struct kap_event *ev, const struct kap_matcher
     return value ? *value : KAP_STR("");
 }
 
+struct kap_str kap_event_get_label(const struct kap_event *ev, struct kap_str name)
+{
+    return label(ev, &(struct kap_matcher){ .name = name });
+}
+
 struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena)
 {
     return own_of(tag) == OWN ? tag : kap_str(kap_arena_printf(arena, "tag.%.*s", KAP_STR_ARG(tag)));

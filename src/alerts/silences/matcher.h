@@ -48,6 +48,7 @@ bool kap_text_fits(struct kap_str pattern, struct kap_str text);
 /* The label of a tag: "host", or "tag.topic" if a label above has that name. Borrowed, or in the arena. */
 struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena);
 
+struct kap_str kap_event_get_label(const struct kap_event *ev, struct kap_str name); /* "": it has none */
 /* Calls fn for each label of the alert, in no particular order. */
 void kap_event_labels(const struct kap_event *ev, void (*fn)(void *ctx, struct kap_str name, struct kap_str value),
                       void *ctx);

@@ -1,5 +1,6 @@
 sources += files(
     'matcher.c',
+    'matcher_list.c',
     'silence.c',
     'silence_make.c',
     'silences.c',

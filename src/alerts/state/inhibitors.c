@@ -1,5 +1,6 @@
 /* Inhibition: while an alert node with inhibit() has an open alert, events of the named category with the same tag values are
- * held back. Every member counts the open alerts of the whole cluster by category and values. */
+ * held back. Every member counts the open alerts of the whole cluster by category and values. inhibitions.c does
+ * the same by labels. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
@@ -88,13 +89,11 @@ bool kap_inhibitors_hold(const struct kap_topics *ts, const struct kap_event *ev
         if (kap_map_get(table->inhibited, kap_strn((const char *)&hash, sizeof hash)))
             return true;
     }
-    return false;
+    return kap_inhibitions_find_source(ts, ev, NULL) != NULL;
 }
 
 bool kap_topics_is_inhibited(struct kap_topics *ts, const struct kap_event *ev)
 {
-    if (ev->category.n == 0)
-        return false;
     kap_lock(&ts->lock);
     const bool is_inhibited = kap_inhibitors_hold(ts, ev);
     kap_unlock(&ts->lock);

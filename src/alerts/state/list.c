@@ -16,7 +16,7 @@ enum {
 struct copy {
     struct kap_listed_alert alert;
     struct kap_str event; /* in binary form, until it is decoded */
-    bool has_category;
+    bool may_be_inhibited;
     struct copy *next;
 };
 
@@ -161,7 +161,7 @@ static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to
         c->alert.by_ns = o->acknowledged->since_ns;
     }
     c->event = kap_arena_str(to->arena, kap_row_shown_bytes(ts, o));
-    c->has_category = o->has_category && o->level != KAP_LEVEL_OK;
+    c->may_be_inhibited = (o->has_category || kap_map_len(ts->table.inhibitions)) && o->level != KAP_LEVEL_OK;
     c->next = to->first;
     to->first = c;
     to->n++;
@@ -214,7 +214,7 @@ static void decode(struct kap_topics *ts, struct copy *c, struct kap_arena *aren
         if (ev->fields[i].v.type == KAP_STRING)
             a->fields[i].v.s = kap_arena_str(arena, kap_utf8_cut(ev->fields[i].v.s, KAP_LISTED_MESSAGE));
     }
-    a->is_inhibited = c->has_category && kap_topics_is_inhibited(ts, ev);
+    a->is_inhibited = c->may_be_inhibited && kap_topics_is_inhibited(ts, ev);
     kap_event_unref(ev);
 }
 

@@ -7,6 +7,7 @@ sources += files(
     'event.c',
     'event_pool.c',
     'filter.c',
+    'inhibitions.c',
     'inhibitors.c',
     'labels.c',
     'list.c',

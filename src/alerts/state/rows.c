@@ -11,6 +11,7 @@ void kap_alert_table_init(struct kap_topics *ts)
     struct kap_map **const maps[] = { &table->tasks, &table->steps, &table->formers, &table->inhibited };
     for (size_t i = 0; i < KAP_COUNT(maps); i++)
         *maps[i] = kap_map_new();
+    table->inhibitions = kap_map_new();
     kap_table_timers_init(ts);
 }
 
@@ -19,6 +20,7 @@ void kap_alert_table_free(struct kap_topics *ts)
     struct kap_alert_table *table = &ts->table;
     void *v;
     kap_tasks_forget_all(ts);
+    kap_inhibitions_free_all(ts);
     kap_escalation_forget_steps(ts);
     for (size_t i = 0; kap_map_next(table->formers, &i, NULL, &v);) {
         kap_handler_unref(((struct kap_former *)v)->handler);
@@ -190,6 +192,7 @@ void kap_row_set_level(struct kap_topics *ts, struct kap_occurrence *o, enum kap
 {
     ts->table.nopen += (size_t)(level != KAP_LEVEL_OK) - (size_t)(o->level != KAP_LEVEL_OK);
     kap_occurrence_set_level(o, level, time_ns, wall_ns);
+    kap_inhibitions_index_row(ts, o, NULL);
 }
 
 void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st, struct kap_occurrence *o)
@@ -202,6 +205,7 @@ void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state
     ts->table.nopen += o->level != KAP_LEVEL_OK;
     for (size_t i = 0; i < o->nsources; i++)
         kap_source_index(ts, o, &o->sources[i]);
+    kap_inhibitions_index_row(ts, o, NULL);
 }
 
 struct kap_occurrence *kap_row_detach(struct kap_topics *ts, struct kap_state *st)
@@ -211,6 +215,7 @@ struct kap_occurrence *kap_row_detach(struct kap_topics *ts, struct kap_state *s
         return NULL;
     for (size_t i = 0; i < o->nsources; i++)
         kap_source_unindex(ts, o, &o->sources[i]);
+    kap_inhibitions_unindex_row(ts, o);
     if (o->is_pinned)
         kap_table_remove(&ts->table.pinned, kap_str_hash(kap_state_id(st)), o);
     kap_table_remove(&ts->table.by_alert, o->alert, o);

@@ -169,8 +169,10 @@ void kap_sources_note(struct kap_topics *ts, struct kap_occurrence *o, const str
     else
         note_group(ts, o, ev);
     const enum kap_level level = highest_level(o);
-    if (level == o->level)
+    if (level == o->level) {
+        kap_inhibitions_index_row(ts, o, ev);
         return;
+    }
     if (o->level == KAP_LEVEL_OK)
         o->open_ns = began_ns(ev);
     kap_row_set_level(ts, o, level, ev->time_ns, wall_ns);
@@ -198,6 +200,7 @@ void kap_source_set_rule(struct kap_topics *ts, struct kap_occurrence *o, struct
     kap_source_index(ts, o, s);
     if (s->is_latest)
         kap_row_set_rule(ts, o, rule);
+    kap_inhibitions_index_row(ts, o, NULL);
 }
 
 /* --- ends that no node raises --- */

@@ -94,6 +94,15 @@ void kap_inhibitor_set(struct kap_source *s, const struct kap_event *ev); /* one
 void kap_inhibitor_count(struct kap_topics *ts, struct kap_source *s, bool is_open);
 bool kap_inhibitors_hold(const struct kap_topics *ts, const struct kap_event *ev);
 
+/* inhibitions.c */
+/* After each change of the row's level, labels or tasks. `latest`: its latest event if that is at hand, else NULL. */
+void kap_inhibitions_index_row(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *latest);
+void kap_inhibitions_unindex_row(struct kap_topics *ts, const struct kap_occurrence *o);
+/* A row that inhibits the event, or NULL. `ret_id` gets the ID of the inhibition, and may be NULL. */
+const struct kap_occurrence *kap_inhibitions_find_source(const struct kap_topics *ts, const struct kap_event *ev,
+                                                         struct kap_str *ret_id);
+void kap_inhibitions_free_all(struct kap_topics *ts);
+
 /* owed.c */
 /* `o` NULL: the row has no occurrence. */
 unsigned kap_owed_holds(struct kap_topics *ts, const struct kap_occurrence *o, const struct kap_event *ev,

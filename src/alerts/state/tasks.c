@@ -130,6 +130,7 @@ static void review_rows(struct kap_topics *ts, const struct kap_map *tasks)
             if (s->expires_ns || !kap_map_get(tasks, kap_rule_read(s->rule).task))
                 continue;
             kap_inhibitor_count(ts, s, true);
+            kap_inhibitions_index_row(ts, o, NULL);
             kap_row_wake(ts, o, 0);
         }
     kap_unlock(&ts->lock);

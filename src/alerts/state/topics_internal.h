@@ -77,8 +77,9 @@ struct kap_alert_table { /* see table_internal.h */
     struct kap_map *inhibited;         /* the number of open inhibitors, by the hash of a category with tag values */
     struct kap_inhibit *inhibits;      /* the different ones that open alerts have had */
     size_t ninhibits, inhibits_cap;
-    struct kap_map *formers; /* struct kap_former by "HANDLER@ADDRESS" */
-    struct kap_map *steps;   /* struct kap_steps by schedule */
+    struct kap_map *inhibitions; /* the indexes of inhibitions.c by ID */
+    struct kap_map *formers;     /* struct kap_former by "HANDLER@ADDRESS" */
+    struct kap_map *steps;       /* struct kap_steps by schedule */
     uint64_t steps_revision;
     /* of the leader */
     bool leads, inhibition_changed, topics_changed;

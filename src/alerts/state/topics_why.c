@@ -12,6 +12,18 @@ struct view {
     const struct kap_occurrence *o; /* NULL: the event is of the past, or its row has none */
 };
 
+static enum kap_unsent_reason explain_inhibition(const struct view *v, struct kap_buf *out)
+{
+    struct kap_str id;
+    const struct kap_occurrence *source = kap_inhibitions_find_source(v->ts, v->ev, &id);
+    if (source)
+        kap_buf_addf(out, "%.*s inhibits it (inhibition %.*s)", KAP_STR_ARG(kap_state_id(source->state)),
+                     KAP_STR_ARG(id));
+    else
+        kap_buf_adds(out, "another alert inhibits its category");
+    return KAP_UNSENT_INHIBITED;
+}
+
 static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_handler *h, const char *match,
                                         struct kap_buf *mismatch)
 {
@@ -25,7 +37,7 @@ static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_h
     if (kap_topic_explain_mismatch(v->topic, h, match, v->ev, mismatch))
         return KAP_UNSENT_MATCH;
     if (v->o && kap_inhibitors_hold(v->ts, v->ev))
-        return KAP_UNSENT_INHIBITED;
+        return explain_inhibition(v, mismatch);
     if (v->o && v->o->level && kap_rule_is_stopped(v->ts, v->o->rule))
         return KAP_UNSENT_STOPPED;
     if (!v->o || v->ev->quiet || v->ev->no_external || !kap_handler_has_missed_row(h, v->o) ||

@@ -2,6 +2,7 @@
  * those of alerts/silences/matcher.h. */
 #include "api/compat/alertmanager.h"
 
+#include "alerts/state/inhibitions.h"
 #include "api/v1/upgrade.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
@@ -64,7 +65,7 @@ struct query {
     const struct kap_api *api;
     struct kap_arena *arena;
     struct kap_filter filter;
-    bool active, silenced;
+    bool active, silenced, inhibited;
     int64_t now_ns;
 };
 
@@ -97,6 +98,7 @@ static bool read_query(const struct kap_api *api, struct kap_request *rq, struct
     *q = (struct query){ .api = api, .arena = kap_request_arena(rq), .now_ns = kap_clock_wall(api->clock) };
     q->active = is_asked_for(rq, "active");
     q->silenced = is_asked_for(rq, "silenced");
+    q->inhibited = is_asked_for(rq, "inhibited");
     if (!kap_filter_read(rq, &q->filter))
         return false;
     if (add_receiver(rq, &q->filter, &err) == KAP_OK)
@@ -176,21 +178,43 @@ static void write_own(const struct query *q, const struct kap_event *ev, struct 
     kap_json_object_end(j);
 }
 
+/* Writes the fingerprint with which the inhibiting alert is listed. Alertmanager names only one as well. */
+static void write_inhibitor(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    struct kap_event *source = kap_topics_find_inhibitor(q->api->topics, ev);
+    struct kap_json_tree tree;
+    struct kap_json listed;
+    if (!source)
+        return;
+    kap_json_tree_init(&listed, &tree);
+    kap_json_object(&listed);
+    if (kap_event_has_labels(source))
+        kap_posted_alert_json(source, &listed);
+    else
+        write_own(q, source, &listed);
+    kap_json_object_end(&listed);
+    json_t *alert = kap_json_tree_done(&listed);
+    kap_json_str(j, kap_json_get_str(alert, "fingerprint"));
+    json_decref(alert);
+    kap_event_unref(source);
+}
+
 static void write_status(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
-    static const char *const never[] = { "inhibitedBy", "mutedBy" };
     kap_json_key(j, "status");
     kap_json_object(j);
-    for (size_t i = 0; i < KAP_COUNT(never); i++) {
-        kap_json_key(j, never[i]);
-        kap_json_array(j);
-        kap_json_array_end(j);
-    }
+    kap_json_key(j, "inhibitedBy");
+    kap_json_array(j);
+    write_inhibitor(q, ev, j);
+    kap_json_array_end(j);
+    kap_json_key(j, "mutedBy");
+    kap_json_array(j);
+    kap_json_array_end(j);
     kap_json_key(j, "silencedBy");
     kap_json_array(j);
-    const size_t silenced = silencers(q, ev, j);
+    const bool is_suppressed = silencers(q, ev, j) || kap_topics_is_inhibited(q->api->topics, ev);
     kap_json_array_end(j);
-    kap_json_member_str(j, "state", silenced ? KAP_STR("suppressed") : KAP_STR("active"));
+    kap_json_member_str(j, "state", is_suppressed ? KAP_STR("suppressed") : KAP_STR("active"));
     kap_json_object_end(j);
 }
 
@@ -270,10 +294,16 @@ static void open_group(struct listing *l, const struct kap_event *ev)
     kap_json_array(l->j);
 }
 
+static bool has_wanted_state(const struct query *q, const struct kap_event *ev)
+{
+    const bool is_silenced = silencers(q, ev, NULL), is_inhibited = kap_topics_is_inhibited(q->api->topics, ev);
+    return is_silenced || is_inhibited ? (q->silenced || !is_silenced) && (q->inhibited || !is_inhibited) : q->active;
+}
+
 static void list_alert(void *ctx, const struct kap_event *ev)
 {
     struct listing *l = ctx;
-    if (!is_wanted(l->q, ev) || !(silencers(l->q, ev, NULL) ? l->q->silenced : l->q->active))
+    if (!is_wanted(l->q, ev) || !has_wanted_state(l->q, ev))
         return;
     if (l->grouped && (!l->any || !kap_str_eq(l->group, ev->topic)))
         open_group(l, ev);

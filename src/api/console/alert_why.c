@@ -55,11 +55,10 @@ static void add_reason(const struct kap_topic_receiver *r, struct kap_str silenc
         [KAP_UNSENT_DISABLED] = "disable-handlers contains its kind",
         [KAP_UNSENT_HOURS] = "outside the hours of the handler",
         [KAP_UNSENT_TURN] = "it is not this contact's turn",
-        [KAP_UNSENT_INHIBITED] = "another alert inhibits its category",
         [KAP_UNSENT_STOPPED] = "its task is disabled or deleted",
         [KAP_UNSENT_REFUSED] = "the endpoint has refused it: see the dead letters",
     };
-    if (r->reason == KAP_UNSENT_MATCH)
+    if (r->reason == KAP_UNSENT_MATCH || r->reason == KAP_UNSENT_INHIBITED)
         kap_buf_adds(ret, r->mismatch);
     else if ((r->reason == KAP_UNSENT_NO_REASON || r->reason == KAP_UNSENT_TURN) && silences.n)
         kap_buf_add(ret, silences);

@@ -26,6 +26,7 @@ sources += files(
     'incident_json.c',
     'incident_sent.c',
     'incidents.c',
+    'inhibitions.c',
     'insight.c',
     'oncall.c',
     'sent_texts.c',

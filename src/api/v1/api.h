@@ -37,6 +37,7 @@ struct kap_api {
     struct kap_topics *topics;
     struct kap_topic_handlers *handlers;
     struct kap_stored_silences *silences;
+    struct kap_stored_inhibitions *inhibitions;
     struct kap_changes *changes;     /* NULL: there is no stream of changes */
     struct kap_incidents *incidents; /* NULL: there are none */
     struct kap_oncall *oncall;

@@ -41,7 +41,7 @@ void kap_reply_findings(struct kap_request *rq, json_t *findings)
 
 static void check_definitions(void *ctx, struct kap_request *rq)
 {
-    static const char *const kinds[] = { "templates", "tasks", "handlers", "people", "schedules" };
+    static const char *const kinds[] = { "templates", "tasks", "handlers", "people", "schedules", "inhibitions" };
     json_t *proposal = kap_body_object(rq);
     if (!proposal)
         return;
@@ -64,6 +64,6 @@ static void check_definitions(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_validation[] = {
     { "POST", "/definitions/check", check_definitions,
       KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL,
-      "templates tasks handlers people schedules complete configures" },
+      "templates tasks handlers people schedules inhibitions complete configures" },
     { 0 },
 };

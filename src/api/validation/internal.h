@@ -54,6 +54,7 @@ bool validation_keeps_stored(const struct validation *v, const char *kinds, cons
 void validation_check_task(struct validation *v, const json_t *body);
 void validation_check_template(struct validation *v, const json_t *body);
 void validation_check_handler(struct validation *v, const json_t *body);
+void validation_check_inhibition(struct validation *v, const json_t *body);
 void validation_check_person(struct validation *v, const json_t *body);
 void validation_check_schedule(struct validation *v, const json_t *body);
 

@@ -1,5 +1,6 @@
 sources += files(
     'handlers.c',
+    'inhibitions.c',
     'match.c',
     'people.c',
     'tasks.c',

@@ -55,9 +55,13 @@ json_t *kap_validate_proposal(const struct kap_validation_site *site, const json
         const char *kinds, *kind;
         void (*run)(struct validation *v, const json_t *body);
     } passes[] = {
-        { "handlers", "handler", validation_add_handler }, { "templates", "template", validation_check_template },
-        { "tasks", "task", validation_check_task },        { "handlers", "handler", validation_check_handler },
-        { "people", "person", validation_check_person },   { "schedules", "schedule", validation_check_schedule },
+        { "handlers", "handler", validation_add_handler },
+        { "templates", "template", validation_check_template },
+        { "tasks", "task", validation_check_task },
+        { "handlers", "handler", validation_check_handler },
+        { "people", "person", validation_check_person },
+        { "schedules", "schedule", validation_check_schedule },
+        { "inhibitions", "inhibition", validation_check_inhibition },
     };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct validation v = { site, proposal, json_array(), .arena = arena, .topics = kap_map_new() };

@@ -2,7 +2,7 @@
  *
  * A *proposal* has definitions by kind and ID, as the API takes them. A task that is null stands for the stored one:
  *     {"templates": {ID: ..}, "tasks": {ID: ..}, "handlers": {"TOPIC/ID": ..}, "people": {ID: ..}, "schedules": {ID: ..},
- *      "complete": ["tasks"], "configures": ["slack"]}
+ *      "inhibitions": {ID: ..}, "complete": ["tasks"], "configures": ["slack"]}
  * Of the kinds in "complete" no other definitions will exist. The sections in "configures" are about to be changed.
  * A *finding* is an error if the server refuses the definition, and else a warning:
  *     {"kind": "task", "id": "cpu", "severity": "warning", "check": "dropped-tag", "message": "..", "line": 3, "character": 6}

@@ -21,6 +21,7 @@ enum kap_definition_kind {
     KAP_DEFINITION_USER,     /* id: the name, or "_sub:TOKEN" */
     KAP_DEFINITION_DATABASE, /* id: the name; what is there is forwarded to all members that need it */
     KAP_DEFINITION_ON_CALL,  /* id: "person/ID", "schedule/ID", "override/ID" */
+    KAP_DEFINITION_INHIBITION,
     KAP_DEFINITION_KINDS,
 };
 

@@ -7,11 +7,17 @@
 const char *kap_catalog_kind_name(enum kap_catalog_kind kind)
 {
     static const char *const names[KAP_CATALOG_KINDS] = {
-        [KAP_CATALOG_TASK] = "task",         [KAP_CATALOG_TEMPLATE] = "template",
-        [KAP_CATALOG_HANDLER] = "handler",   [KAP_CATALOG_SILENCE] = "silence",
-        [KAP_CATALOG_CONFIG] = "config",     [KAP_CATALOG_MEMBER] = "member",
-        [KAP_CATALOG_USER] = "user",         [KAP_CATALOG_KEYRING] = "key ring",
-        [KAP_CATALOG_DATABASE] = "database", [KAP_CATALOG_ON_CALL] = "on-call definition",
+        [KAP_CATALOG_TASK] = "task",
+        [KAP_CATALOG_TEMPLATE] = "template",
+        [KAP_CATALOG_HANDLER] = "handler",
+        [KAP_CATALOG_SILENCE] = "silence",
+        [KAP_CATALOG_CONFIG] = "config",
+        [KAP_CATALOG_MEMBER] = "member",
+        [KAP_CATALOG_USER] = "user",
+        [KAP_CATALOG_KEYRING] = "key ring",
+        [KAP_CATALOG_DATABASE] = "database",
+        [KAP_CATALOG_ON_CALL] = "on-call definition",
+        [KAP_CATALOG_INHIBITION] = "inhibition",
     };
     return kind < KAP_CATALOG_KINDS ? names[kind] : "unknown";
 }

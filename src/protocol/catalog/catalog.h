@@ -40,6 +40,7 @@ enum kap_catalog_kind {
     KAP_CATALOG_KEYRING, /* written by protocol/members/keyring.h only; never dropped, stays behind when a member goes */
     KAP_CATALOG_DATABASE, /* whether writes to it are forwarded */
     KAP_CATALOG_ON_CALL,
+    KAP_CATALOG_INHIBITION,
     KAP_CATALOG_KINDS,
 };
 const char *kap_catalog_kind_name(enum kap_catalog_kind kind); /* "task", "template", "handler", .. */

@@ -25,7 +25,8 @@ static uint64_t contents_of(const struct walk *w, const struct kap_catalog_entry
 
 static uint64_t name_of(const struct kap_catalog_entry *e)
 {
-    return kap_str_hash(e->id) * KAP_CATALOG_KINDS + (uint64_t)e->kind;
+    enum { FACTOR = 10 }; /* Members of different releases compare these names. */
+    return kap_str_hash(e->id) * FACTOR + (uint64_t)e->kind;
 }
 
 static void each(struct kap_catalog *c, bool (*fn)(void *ctx, const struct kap_catalog_entry *e), struct walk *w)

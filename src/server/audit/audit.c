@@ -35,10 +35,15 @@ static _Thread_local bool has_recorded;       /* during the request that this th
 static _Thread_local struct kap_buf subjects; /* of that request */
 
 static const char *const kind_names[KAP_DEFINITION_KINDS] = {
-    [KAP_DEFINITION_TASK] = "task",         [KAP_DEFINITION_TEMPLATE] = "template",
-    [KAP_DEFINITION_HANDLER] = "handler",   [KAP_DEFINITION_SILENCE] = "silence",
-    [KAP_DEFINITION_CONFIG] = "config",     [KAP_DEFINITION_USER] = "user",
-    [KAP_DEFINITION_DATABASE] = "database", [KAP_DEFINITION_ON_CALL] = "on-call",
+    [KAP_DEFINITION_TASK] = "task",
+    [KAP_DEFINITION_TEMPLATE] = "template",
+    [KAP_DEFINITION_HANDLER] = "handler",
+    [KAP_DEFINITION_SILENCE] = "silence",
+    [KAP_DEFINITION_CONFIG] = "config",
+    [KAP_DEFINITION_USER] = "user",
+    [KAP_DEFINITION_DATABASE] = "database",
+    [KAP_DEFINITION_ON_CALL] = "on-call",
+    [KAP_DEFINITION_INHIBITION] = "inhibition",
 };
 
 /* --- records --- */

@@ -1,0 +1,31 @@
+/* Mistakes in inhibitions. */
+#include "api/validation/internal.h"
+
+#include "config/definitions/inhibitions.h"
+
+/* The matcher that requires one value of the label. NULL: there is none. */
+static const struct kap_matcher *find_fixed_value(const struct kap_matcher_list *side, struct kap_str label)
+{
+    for (size_t i = 0; i < side->n; i++)
+        if (side->v[i].is_equal && !side->v[i].regex && kap_str_eq(side->v[i].name, label))
+            return &side->v[i];
+    return NULL;
+}
+
+void validation_check_inhibition(struct validation *v, const json_t *body)
+{
+    struct kap_inhibition *in;
+    struct kap_error err;
+    if (kap_inhibition_read(kap_str(v->at.id), body, &in, &err) != KAP_OK) {
+        validation_refuse(v, "invalid", err.msg);
+        return;
+    }
+    for (size_t i = 0; i < in->nequal; i++) {
+        const struct kap_matcher *source = find_fixed_value(&in->source, in->equal[i]),
+                                 *target = find_fixed_value(&in->target, in->equal[i]);
+        if (source && target && !kap_str_eq(source->value, target->value))
+            validation_warn(v, "invalid", "it inhibits nothing: %s is in equal, but source and target differ in it",
+                            in->equal[i].p);
+    }
+    kap_inhibition_free(in);
+}
