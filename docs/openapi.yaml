@@ -332,7 +332,7 @@ paths:
       - {name: filter, in: query, schema: {type: string}, description: 'host=~"web.*"; may be given several times.'}
       - {name: active, in: query, schema: {type: string}, description: 'false: only silenced alerts.'}
       - {name: silenced, in: query, schema: {type: string}, description: 'false: without silenced alerts.'}
-      - {name: inhibited, in: query, schema: {type: string}, description: 'Any.'}
+      - {name: inhibited, in: query, schema: {type: string}, description: 'false: without inhibited alerts.'}
       - {name: unprocessed, in: query, schema: {type: string}, description: 'Any.'}
       - {name: receiver, in: query, schema: {type: string}, description: 'Only alerts of these topics; a regular expression.'}
       responses:
@@ -377,7 +377,7 @@ paths:
       - {name: filter, in: query, schema: {type: string}, description: 'host=~"web.*"; may be given several times.'}
       - {name: active, in: query, schema: {type: string}, description: 'false: only silenced alerts.'}
       - {name: silenced, in: query, schema: {type: string}, description: 'false: without silenced alerts.'}
-      - {name: inhibited, in: query, schema: {type: string}, description: 'Any.'}
+      - {name: inhibited, in: query, schema: {type: string}, description: 'false: without inhibited alerts.'}
       - {name: unprocessed, in: query, schema: {type: string}, description: 'Any.'}
       - {name: receiver, in: query, schema: {type: string}, description: 'Only alerts of these topics; a regular expression.'}
       responses:
@@ -664,9 +664,10 @@ paths:
             schema:
               type: object
               properties:
-                tasks: {type: object, description: 'Definitions by ID, like the next four. A task that is null is the stored one.'}
+                tasks: {type: object, description: 'Definitions by ID, like the next five. A task that is null is the stored one.'}
                 templates: {type: object}
                 handlers: {type: object, description: By TOPIC/ID. Each has its topic and ID.}
+                inhibitions: {type: object}
                 people: {type: object}
                 schedules: {type: object}
                 complete: {type: array, items: {type: string}, description: Kinds of which no other definitions will exist.}
@@ -1887,6 +1888,66 @@ paths:
                   silences-ending: {type: integer, description: Silences that end within the same time from now on.}
                   missing: {$ref: '#/components/schemas/Missing'}
         '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/inhibitions:
+    get:
+      operationId: listInhibitions
+      tags: [alerts]
+      summary: List the inhibitions by labels.
+      responses:
+        '200':
+          description: In the order of their IDs.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [inhibitions]
+                properties:
+                  inhibitions: {type: array, items: {$ref: '#/components/schemas/Inhibition'}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/inhibitions/{inhibition}:
+    parameters:
+    - {name: inhibition, in: path, required: true, schema: {type: string}, description: Its ID.}
+    get:
+      operationId: getInhibition
+      tags: [alerts]
+      summary: Show an inhibition.
+      responses:
+        '200':
+          description: The inhibition, with one matcher in each text.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Inhibition'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    put:
+      operationId: putInhibition
+      tags: [alerts]
+      summary: Define or replace an inhibition. It also applies to open alerts.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Inhibition'}
+      responses:
+        '200':
+          description: The inhibition, with one matcher in each text.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Inhibition'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '409': {description: A member has an older release.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    delete:
+      operationId: deleteInhibition
+      tags: [alerts]
+      summary: Delete an inhibition. The open alerts that it has held back are sent.
+      responses:
+        '204': {description: It does not exist any more.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/silences:
@@ -3872,6 +3933,14 @@ components:
       description: 'NAME=VALUE: a field that a line must have; each name once.'
       schema: {type: string}
   schemas:
+    Inhibition:
+      type: object
+      required: [source, target]
+      properties:
+        id: {type: string}
+        source: {type: array, items: {type: string}, description: 'Matchers of the inhibiting alerts, such as severity="critical".'}
+        target: {type: array, items: {type: string}, description: Matchers of the alerts that are held back.}
+        equal: {type: array, items: {type: string}, description: Labels that must be equal in both.}
     InputSchema:
       type: object
       required: [truncated, databases]

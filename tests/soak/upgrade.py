@@ -239,6 +239,8 @@ class Upgrade(unittest.TestCase):
             self.wait_healthy(member.start())
             status, text = first.request('POST', '/kapacitor/v1/alerts/silences', {'filter': 'id=other event!=x', 'duration': '1h'})
             self.assertEqual(status, 200 if member is members[-1] else 409, text)
+            status, text = first.request('PUT', '/kapacitor/v1/alerts/inhibitions/i', {'source': ['a=1'], 'target': ['a=2']})
+            self.assertEqual(status, 200 if member is members[-1] else 409, text)
         self.set_level(first, 'ended', 'OK')
         self.set_level(first, 'begun', 'CRITICAL')
         for member in members:
