@@ -271,9 +271,8 @@ static size_t fraction_at(struct kap_str s)
     return i < s.n && s.p[i] >= '0' && s.p[i] <= '9' ? 0 : i - 1;
 }
 
-static void add_formatted(struct kap_buf *b, int64_t time_ns, struct kap_str layout, const struct kap_local *zone)
+void kap_civil_format(struct kap_buf *b, struct kap_civil c, struct kap_str layout, const struct kap_local *zone)
 {
-    const struct kap_civil c = kap_civil(time_ns + zone->ahead_s * KAP_S);
     while (layout.n) {
         size_t used = 1;
         const size_t digits = fraction_at(layout);
@@ -298,7 +297,7 @@ static void add_formatted(struct kap_buf *b, int64_t time_ns, struct kap_str lay
 void kap_time_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout)
 {
     static const struct kap_local utc = { 0, "UTC" };
-    add_formatted(b, time_ns, layout, &utc);
+    kap_civil_format(b, kap_civil(time_ns), layout, &utc);
 }
 
 /* Go counts from the year 1; what matters is that instant's remainder, which whole seconds and their parts give without long
@@ -360,7 +359,7 @@ struct kap_civil kap_local_civil(int64_t time_ns)
 void kap_local_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout)
 {
     const struct kap_local zone = kap_local(time_ns);
-    add_formatted(b, time_ns, layout, &zone);
+    kap_civil_format(b, kap_local_civil(time_ns), layout, &zone);
 }
 
 static bool take_number(struct kap_str *s, size_t digits, int64_t *ret)

@@ -28,6 +28,8 @@ struct kap_local {
 struct kap_local kap_local(int64_t time_ns);
 struct kap_civil kap_local_civil(int64_t time_ns);
 void kap_local_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout);
+/* `c` is the time in that zone, of any year. */
+void kap_civil_format(struct kap_buf *b, struct kap_civil c, struct kap_str layout, const struct kap_local *zone);
 /* Whether the system's database has the time zone ("Europe/Berlin"; "", "UTC" and "Local" are always there). True as well
  * when there is no database to ask. */
 bool kap_time_zone_known(struct kap_str name);

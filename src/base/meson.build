@@ -42,6 +42,7 @@ sources += files(
     'printable.c',
     'problems.c',
     'processors.c',
+    'prom_duration.c',
     'quarantine.c',
     'random.c',
     'shadow.c',

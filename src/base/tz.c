@@ -16,6 +16,10 @@ struct change { /* M3.5.0/2, J60, 59 */
     int64_t at_s; /* of the day, by the clocks before */
 };
 
+struct abbreviation {
+    char text[8];
+};
+
 struct kap_tz {
     size_t n;
     int64_t *at_s;    /* changes, rising */
@@ -24,7 +28,8 @@ struct kap_tz {
     /* after the last one */
     bool has_rule;
     int64_t usual_s, summer_s;
-    struct change begin, end; /* of summer; NEVER: there is none */
+    struct change begin, end;   /* of summer; NEVER: there is none */
+    struct abbreviation *names; /* before the first change, and from each on; NULL: the zone has no file */
 };
 
 const struct kap_tz kap_tz_local = { 0 };
@@ -78,6 +83,15 @@ static uint64_t body_bytes(const struct counts *c, uint64_t time_size)
            c->isut;
 }
 
+static struct abbreviation read_abbreviation(const struct counts *c, const char *types, size_t kind)
+{
+    struct abbreviation name = { { 0 } };
+    const size_t at = kind < c->type ? (unsigned char)types[kind * 6 + 5] : c->letters;
+    if (at < c->letters)
+        memcpy(name.text, types + c->type * (size_t)6 + at, KAP_MIN(c->letters - at, sizeof name.text - 1));
+    return name;
+}
+
 static void read_body(struct reader *r, const struct counts *c, size_t time_size, struct kap_tz *tz)
 {
     const struct kap_str body = take(r, body_bytes(c, time_size));
@@ -90,11 +104,14 @@ static void read_body(struct reader *r, const struct counts *c, size_t time_size
     tz->at_s = KAP_ARRAY(int64_t, tz->n + 1);
     tz->ahead_s = KAP_ARRAY(int32_t, tz->n + 1);
     tz->first_s = (int32_t)big_endian(types, 4);
+    tz->names = KAP_ARRAY(struct abbreviation, tz->n + 1);
+    tz->names[0] = read_abbreviation(c, types, 0);
     for (size_t i = 0; i < tz->n; i++) {
         const unsigned char kind = (unsigned char)kinds[i];
         r->bad |= kind >= c->type;
         tz->at_s[i] = big_endian(times + i * time_size, time_size);
         tz->ahead_s[i] = r->bad ? 0 : (int32_t)big_endian(types + kind * (size_t)6, 4);
+        tz->names[i + 1] = read_abbreviation(c, types, kind);
     }
 }
 
@@ -249,6 +266,7 @@ void kap_tz_free(struct kap_tz *tz)
         return;
     kap_free(tz->at_s);
     kap_free(tz->ahead_s);
+    kap_free(tz->names);
     kap_free(tz);
 }
 
@@ -304,6 +322,16 @@ int64_t kap_tz_ahead_s(const struct kap_tz *tz, int64_t time_ns)
     if (low == tz->n && tz->has_rule)
         return by_rule(tz, at_s);
     return low ? tz->ahead_s[low - 1] : tz->first_s;
+}
+
+const char *kap_tz_find_abbreviation(const struct kap_tz *tz, int64_t ahead_s)
+{
+    if (!tz || !tz->names)
+        return ahead_s ? "" : "UTC";
+    for (size_t i = tz->n; i > 0; i--)
+        if (tz->ahead_s[i - 1] == ahead_s)
+            return tz->names[i].text;
+    return tz->first_s == ahead_s ? tz->names[0].text : "";
 }
 
 /* --- local times --- */

@@ -21,6 +21,8 @@ struct kap_tz *kap_tz_from_changes(const struct kap_tz_change *changes, size_t n
 void kap_tz_free(struct kap_tz *tz); /* NULL is fine */
 /* Seconds that it is ahead of UTC at an instant; NULL is UTC. */
 int64_t kap_tz_ahead_s(const struct kap_tz *tz, int64_t time_ns);
+/* The latest abbreviation that the zone's file has for an offset: "CEST". It is empty if there is none. */
+const char *kap_tz_find_abbreviation(const struct kap_tz *tz, int64_t ahead_s);
 int64_t kap_tz_to_local(const struct kap_tz *tz, int64_t instant_s);
 
 /* The meaning of a local time that the clocks skip or repeat, such as 02:30 when they go from 02:00 to 03:00, or back. */

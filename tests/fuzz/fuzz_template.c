@@ -2,7 +2,7 @@
  */
 #include "base/buf.h"
 #include "base/mem.h"
-#include "lang/template/template.h"
+#include "lang/template/alertmanager.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -22,7 +22,7 @@ static struct kap_tvalue sample(struct kap_arena *a, struct kap_tstruct *st, str
     pairs[2] = (struct kap_tpair){ KAP_STR("List"), kap_t_list(a, "[]interface {}", list, KAP_COUNT(list)) };
     pairs[3] = (struct kap_tpair){ KAP_STR("Time"), kap_t_time(INT64_C(1600000000123456789)) };
     pairs[4] = (struct kap_tpair){ KAP_STR("Duration"), kap_t_duration(INT64_C(61500000000)) };
-    pairs[5] = (struct kap_tpair){ KAP_STR("Tags"), kap_t_tags(a, NULL) };
+    pairs[5] = (struct kap_tpair){ KAP_STR("Tags"), kap_t_kv(a, &pairs[1], 1) };
     pairs[6] = (struct kap_tpair){ KAP_STR("Level"), kap_t_str(KAP_STR("OK")) };
     *st = (struct kap_tstruct){ .type = "sample", .n = 7, .v = pairs };
     return kap_t_struct(st);
@@ -32,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size > 4096)
         return 0;
-    for (unsigned flags = 0; flags < 4; flags++) {
+    for (unsigned flags = 0; flags < 12; flags++) {
         struct kap_error err;
         struct kap_template *t;
         if (kap_template_new("fuzz", kap_strn((const char *)data, size), flags, &t, &err) != KAP_OK) {

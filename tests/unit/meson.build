@@ -160,6 +160,7 @@ unit_tests = {
         'graph',
     ],
     'lang/template': [
+        'dialects',
         'template',
     ],
     'lang/tick': [

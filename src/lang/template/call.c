@@ -17,3 +17,9 @@ bool kap_t_give(struct kap_tcall *c, struct kap_buf *b, struct kap_tvalue *ret)
     kap_buf_done(b);
     return failed ? kap_t_fail(c, "the result is longer than %zu bytes", KAP_T_MAX_OUTPUT) : true;
 }
+
+bool kap_t_require_type(struct kap_tcall *c, struct kap_tvalue v, const char *type)
+{
+    return strcmp(kap_t_type(v), type) == 0 ||
+           kap_t_fail(c, "wrong type for value; expected %s; got %s", type, kap_t_type(v));
+}

@@ -26,9 +26,9 @@ KAP_T_FN(kap_fn_not)
 }
 
 /* An integer is compared with a float as a float, as in lambda expressions. Go refuses that. */
-static struct kap_tvalue widen_integer(struct kap_tvalue v, struct kap_tvalue other)
+static struct kap_tvalue widen_integer(const struct kap_tcall *c, struct kap_tvalue v, struct kap_tvalue other)
 {
-    if (kap_t_basic(v) == KAP_T_BASIC_INT && other.kind == KAP_T_FLOAT)
+    if (kap_t_basic(v) == KAP_T_BASIC_INT && other.kind == KAP_T_FLOAT && !(c->flags & KAP_T_DIALECTS))
         return (struct kap_tvalue){ .kind = KAP_T_FLOAT, .f = (double)v.i };
     return v;
 }
@@ -83,8 +83,8 @@ static bool same(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, 
         return true;
     if (kap_t_basic(x) == KAP_T_BASIC_NONE && kap_t_basic(y) == KAP_T_BASIC_NONE)
         return identical(c, x, y, ret);
-    x = widen_integer(x, y);
-    y = widen_integer(y, x);
+    x = widen_integer(c, x, y);
+    y = widen_integer(c, y, x);
     if (!comparable(c, x, y))
         return false;
     *ret = equal(x, y);
@@ -130,8 +130,8 @@ static bool ordered(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue 
                     struct kap_tvalue *ret)
 {
     bool b = false;
-    x = widen_integer(x, y);
-    y = widen_integer(y, x);
+    x = widen_integer(c, x, y);
+    y = widen_integer(c, y, x);
     if (!less(c, x, y, &b))
         return false;
     *ret = kap_t_bool(b || (or_equal && equal(x, y)));

@@ -241,8 +241,41 @@ static void escape_srcset(struct kap_buf *b, struct kap_str s)
     escape_image(b, s);
 }
 
+/* HTML where tags have no meaning. Its entities stay; in an attribute its tags are left out. */
+static void normalize_html(struct kap_buf *b, struct kap_str s, bool strips_tags)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        const bool is_tag = s.p[i] == '<' && i + 1 < s.n && (s.p[i + 1] == '/' || isalpha((unsigned char)s.p[i + 1]));
+        if (is_tag && strips_tags) {
+            while (i < s.n && s.p[i] != '>')
+                i++;
+        } else if (s.p[i] == '&') {
+            kap_buf_addc(b, '&');
+        } else {
+            escape_html(b, kap_strn(s.p + i, 1));
+        }
+    }
+}
+
+/* Returns false if the template has not declared the value safe for this context. */
+static bool add_safe_content(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v)
+{
+    const bool is_html = v.content == KAP_T_SAFE_HTML, is_url = v.content == KAP_T_SAFE_URL;
+    if ((is_html && how == KAP_ESC_HTML) || (is_url && how == KAP_ESC_URL_FILTER))
+        kap_buf_add(b, v.s);
+    else if (is_html && (how == KAP_ESC_ATTR || how == KAP_ESC_RCDATA))
+        normalize_html(b, v.s, how == KAP_ESC_ATTR);
+    else if (is_url && how == KAP_ESC_URL)
+        escape_url(b, v.s, true);
+    else
+        return false;
+    return true;
+}
+
 void kap_tescape(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v)
 {
+    if (v.kind == KAP_T_STRING && add_safe_content(b, how, v))
+        return;
     KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
     const bool own = how == KAP_ESC_OWN_HTML || how == KAP_ESC_OWN_URLQUERY;
     const bool nil = kap_t_is_nil(v); /* shows nothing in HTML */

@@ -11,6 +11,7 @@ struct variable {
 struct state {
     const struct kap_template *t;
     const char *name; /* of the template that runs */
+    const struct kap_rule_data *rule;
     struct kap_arena *arena;
     struct kap_buf *out;
     size_t out_start;
@@ -85,7 +86,7 @@ static enum kap_status eval_field(struct state *s, const struct kap_tnode *n, st
         *ret = of;
         return KAP_OK;
     }
-    const struct kap_tmethod *m = kap_tmethod_find(of.kind, name);
+    const struct kap_tmethod *m = kap_tmethod_find(of, name);
     if (m)
         return call_method(s, n, of, m, args, ret);
     const struct kap_tvalue *v = NULL;
@@ -101,7 +102,10 @@ static enum kap_status eval_field(struct state *s, const struct kap_tnode *n, st
         return fail(s, n, "%.*s is not a method but has arguments", KAP_STR_ARG(name));
     if (args->n > 0)
         return fail(s, n, "%.*s has arguments but cannot be invoked as function", KAP_STR_ARG(name));
-    *ret = v ? *v : (struct kap_tvalue){ .kind = KAP_T_NONE };
+    if (!v && of.map->strings && (s->t->flags & KAP_T_DIALECTS))
+        *ret = kap_t_str(KAP_STR(""));
+    else
+        *ret = v ? *v : (struct kap_tvalue){ .kind = KAP_T_NONE };
     return KAP_OK;
 }
 
@@ -124,6 +128,21 @@ static struct kap_tvalue *find_var(struct state *s, struct kap_str name)
     return NULL;
 }
 
+static enum kap_status check_strings(struct state *s, const struct kap_tnode *cmd, const struct args *args,
+                                     size_t count)
+{
+    for (size_t i = 0; i < count && i < args->n; i++) {
+        if (kap_t_basic(args->v[i]) == KAP_T_BASIC_STRING)
+            continue;
+        const bool is_piped = i + 1 == cmd->nitems;
+        const struct kap_tnode *at = cmd->items[is_piped ? i : i + 1];
+        if (!is_piped && at->kind == KAP_N_CONSTANT)
+            return fail(s, at, "expected string; found %.*s", KAP_STR_ARG(at->text));
+        return fail(s, at, "wrong type for value; expected string; got %s", kap_t_type(args->v[i]));
+    }
+    return KAP_OK;
+}
+
 static enum kap_status call_function(struct state *s, const struct kap_tnode *fn_node, const struct kap_tnode *cmd,
                                      const struct args *args, struct kap_tvalue *ret)
 {
@@ -133,8 +152,9 @@ static enum kap_status call_function(struct state *s, const struct kap_tnode *fn
         return fail(s, fn_node, "wrong number of args for %s: want %s%d got %zu", fn->name, exact ? "" : "at least ",
                     fn->min, args->n);
     }
+    KAP_TRY(check_strings(s, cmd, args, fn->strings));
     struct kap_error err;
-    struct kap_tcall call = { .arena = s->arena, .err = &err };
+    struct kap_tcall call = { .arena = s->arena, .err = &err, .flags = s->t->flags, .rule = s->rule };
     if (!fn->call(&call, args->v, args->n, ret))
         return fail(s, cmd, "error calling %s: %s", fn->name, err.msg);
     return KAP_OK;
@@ -374,9 +394,17 @@ static enum kap_status walk(struct state *s, struct kap_tvalue dot, const struct
 enum kap_status kap_template_render(const struct kap_template *t, struct kap_tvalue dot, struct kap_arena *scratch,
                                     struct kap_buf *out, struct kap_error *err)
 {
+    return kap_template_run(t, dot, NULL, scratch, out, err);
+}
+
+enum kap_status kap_template_run(const struct kap_template *t, struct kap_tvalue dot, const struct kap_rule_data *rule,
+                                 struct kap_arena *scratch, struct kap_buf *out, struct kap_error *err)
+{
     if (t->broken)
         return kap_fail(err, KAP_EINVAL, "%s", t->broken);
-    struct state s = { .t = t, .name = t->name, .arena = scratch, .out = out, .out_start = out->n, .err = err };
+    struct state s = {
+        .t = t, .name = t->name, .rule = rule, .arena = scratch, .out = out, .out_start = out->n, .err = err
+    };
     push_var(&s, KAP_STR("$"), dot);
     enum kap_status status = walk(&s, dot, t->root);
     kap_free(s.vars);

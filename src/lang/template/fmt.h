@@ -13,6 +13,7 @@ struct fmt_spec { /* "%-8.3f" */
     bool names;  /* %+v: structs show the names of their fields */
     bool syntax; /* %#v: as Go would write the value */
     bool bad;    /* inside "%!d(..)", where values do not show themselves as text */
+    bool strict; /* numbers are not converted to the type of the verb */
     int width, prec;
 };
 

@@ -2,9 +2,7 @@
 #include "lang/template/fmt.h"
 
 #include "base/duration.h"
-#include "base/gotime.h"
-
-#define UNIX_SINCE_YEAR_1 INT64_C(62135596800) /* seconds */
+#include "lang/template/times.h"
 
 static void print(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth);
 
@@ -36,12 +34,7 @@ static void print_bad(struct kap_buf *b, const struct fmt_spec *sp, struct kap_t
 static void add_string_of(struct kap_buf *b, struct kap_tvalue v)
 {
     switch (v.kind) {
-    case KAP_T_TIME:
-        if (v.local)
-            kap_local_format(b, v.i, KAP_STR("2006-01-02 15:04:05.999999999 -0700 MST"));
-        else
-            kap_time_string(b, v.i);
-        return;
+    case KAP_T_TIME: kap_t_format_time(b, v, KAP_STR("2006-01-02 15:04:05.999999999 -0700 MST")); return;
     case KAP_T_DURATION: kap_duration_format_go(b, v.i); return;
     case KAP_T_MONTH:
         kap_time_format(b, kap_civil_ns(&(struct kap_civil){ .year = 1970, .month = (int)v.i, .day = 1 }),
@@ -69,11 +62,11 @@ static void print_time_member(struct kap_buf *b, const struct fmt_spec *sp, cons
 
 static void print_time_members(struct kap_buf *b, const struct fmt_spec *sp, int64_t time_ns)
 {
-    const int64_t ns = (time_ns % KAP_S + KAP_S) % KAP_S;
+    const int64_t ns = kap_t_split_time(kap_t_time(time_ns)).nsec;
     kap_buf_addc(b, '{');
     print_time_member(b, sp, "uint64", ns);
     kap_buf_addc(b, ' ');
-    print_time_member(b, sp, "int64", (time_ns - ns) / KAP_S + UNIX_SINCE_YEAR_1);
+    print_time_member(b, sp, "int64", kap_t_count_units(time_ns, KAP_S) - KAP_T_ZERO_TIME_S);
     kap_buf_addc(b, ' ');
     if (sp->verb[0] == 'v')
         fmt_pad(b, sp, KAP_STR("<nil>"));
@@ -84,7 +77,7 @@ static void print_time_members(struct kap_buf *b, const struct fmt_spec *sp, int
 
 static void print_time_syntax(struct kap_buf *b, const struct fmt_spec *sp, int64_t time_ns)
 {
-    const struct kap_civil c = kap_civil(time_ns);
+    const struct kap_civil c = kap_t_split_time(kap_t_time(time_ns));
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_buf_addf(&text, "time.Date(%lld, time.", (long long)c.year);
     add_string_of(&text, (struct kap_tvalue){ .kind = KAP_T_MONTH, .i = c.month });
@@ -194,8 +187,8 @@ static void print_type(struct kap_buf *b, const struct fmt_spec *sp, struct kap_
 static bool print_number(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
     if (v.kind != KAP_T_FLOAT)
-        return fmt_integer(b, sp, v.i) || fmt_float(b, sp, (double)v.i);
-    if (sp->verb[0] == 'd' && v.f >= (double)INT64_MIN && v.f < -(double)INT64_MIN)
+        return fmt_integer(b, sp, v.i) || (!sp->strict && fmt_float(b, sp, (double)v.i));
+    if (!sp->strict && sp->verb[0] == 'd' && v.f >= (double)INT64_MIN && v.f < -(double)INT64_MIN)
         return fmt_integer(b, sp, (int64_t)v.f);
     return fmt_float(b, sp, v.f);
 }

@@ -138,12 +138,16 @@ static const struct kap_tfn functions[] = {
     { "urlquery", 0, -1, kap_fn_urlquery, 0 },
     { "json", 1, 1, kap_fn_json, KAP_TEMPLATE_JSON },
     { "jsonCompact", 1, 1, kap_fn_json_compact, KAP_TEMPLATE_JSON },
+    { 0 },
 };
 
 const struct kap_tfn *kap_tfn_find(struct kap_str name, unsigned flags)
 {
-    for (size_t i = 0; i < KAP_COUNT(functions); i++)
-        if (kap_str_is(name, functions[i].name) && (flags & functions[i].flag) == functions[i].flag)
-            return &functions[i];
+    static const struct kap_tfn *const tables[] = { functions, kap_t_string_functions, kap_t_humanize_functions,
+                                                    kap_t_prometheus_functions, kap_t_alertmanager_functions };
+    for (size_t i = 0; i < KAP_COUNT(tables); i++)
+        for (const struct kap_tfn *fn = tables[i]; fn->name; fn++)
+            if (kap_str_is(name, fn->name) && (!fn->flag || (flags & fn->flag)))
+                return fn;
     return NULL;
 }

@@ -14,6 +14,19 @@ static inline struct kap_tvalue kap_t_bool(bool b)
     return (struct kap_tvalue){ .kind = KAP_T_BOOL, .b = b };
 }
 
+static inline struct kap_tvalue kap_t_float(double f)
+{
+    return (struct kap_tvalue){ .kind = KAP_T_FLOAT, .f = f };
+}
+/* Fails unless the value has this type of Go. */
+bool kap_t_require_type(struct kap_tcall *c, struct kap_tvalue v, const char *type);
+
+/* The functions of Prometheus and Alertmanager. Each table ends with an entry without a name. */
+extern const struct kap_tfn kap_t_string_functions[], kap_t_humanize_functions[], kap_t_prometheus_functions[],
+    kap_t_alertmanager_functions[];
+
+#define KAP_T_METHOD(name) \
+    static bool name(struct kap_tcall *c, struct kap_tvalue self, const struct kap_tvalue *a, struct kap_tvalue *ret)
 #define KAP_T_FN(name) bool name(struct kap_tcall *c, const struct kap_tvalue *a, size_t n, struct kap_tvalue *ret)
 /* compare.c */
 KAP_T_FN(kap_fn_and);

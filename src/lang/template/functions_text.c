@@ -28,7 +28,10 @@ KAP_T_FN(kap_fn_printf)
     if (a[0].kind != KAP_T_STRING)
         return kap_t_fail(c, "wrong type for value; expected string; got %s", kap_t_type(a[0]));
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
-    kap_t_printf(&b, a[0].s, a + 1, n - 1);
+    if (c->flags & KAP_T_DIALECTS)
+        kap_t_printf_strictly(&b, a[0].s, a + 1, n - 1);
+    else
+        kap_t_printf(&b, a[0].s, a + 1, n - 1);
     return kap_t_give(c, &b, ret);
 }
 

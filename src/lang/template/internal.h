@@ -11,6 +11,9 @@
 #define KAP_T_MAX_DEPTH 100 /* of nesting, and of templates that run templates */
 #define KAP_T_MAX_ARGS 32
 #define KAP_T_ESCAPERS 3
+#define KAP_T_DIALECTS (KAP_TEMPLATE_PROMETHEUS | KAP_TEMPLATE_ALERTMANAGER)
+
+struct kap_rule_data;
 
 enum kap_tnode_kind {
     KAP_N_LIST,   /* items */
@@ -75,6 +78,7 @@ struct kap_tnode {
 
 struct kap_tdefine {
     struct kap_str name;
+    struct kap_str source; /* from the "}}" before the body to the "{{" after it */
     struct kap_tnode *body;
     struct kap_tdefine *next;
 };
@@ -96,26 +100,39 @@ struct kap_template {
 struct kap_tcall {
     struct kap_arena *arena;
     struct kap_error *err;
+    unsigned flags;                   /* of the template */
+    const struct kap_rule_data *rule; /* NULL unless a rule's template is expanded */
 };
 struct kap_tfn {
     const char *name;
     int min, max; /* arguments; max -1: any number */
     bool (*call)(struct kap_tcall *c, const struct kap_tvalue *args, size_t n, struct kap_tvalue *ret);
-    unsigned flag; /* KAP_TEMPLATE_JSON: only then */
+    unsigned flag;  /* it exists only in templates with one of these flags; 0: in all */
+    size_t strings; /* so many of the first arguments must be strings */
 };
 const struct kap_tfn *kap_tfn_find(struct kap_str name, unsigned flags);
-/* Methods of times and durations; NULL: none of that name. */
+/* Finding a method returns NULL if the value has none of that name. */
 struct kap_tmethod {
     enum kap_tkind of;
     int nargs;
     const char *name;
     bool (*call)(struct kap_tcall *c, struct kap_tvalue self, const struct kap_tvalue *args, struct kap_tvalue *ret);
 };
-const struct kap_tmethod *kap_tmethod_find(enum kap_tkind of, struct kap_str name);
+const struct kap_tmethod *kap_tmethod_find(struct kap_tvalue of, struct kap_str name);
+const struct kap_tmethod *kap_tmethod_find_alertmanager(struct kap_tvalue of, struct kap_str name);
 
 enum kap_status kap_template_parse(struct kap_template *t, struct kap_error *err);  /* parse.c */
 enum kap_status kap_template_escape(struct kap_template *t, struct kap_error *err); /* escape.c */
 struct kap_tnode *kap_template_find(const struct kap_template *t, struct kap_str name);
+/* exec.c: kap_template_render() with the data that Prometheus' functions read */
+enum kap_status kap_template_run(const struct kap_template *t, struct kap_tvalue dot, const struct kap_rule_data *rule,
+                                 struct kap_arena *scratch, struct kap_buf *out, struct kap_error *err);
+/* defines.c: the first node for which `matches` is true, or NULL */
+typedef bool kap_tnode_test(const struct kap_template *t, const struct kap_tnode *n);
+const struct kap_tnode *kap_template_find_node(const struct kap_template *t, kap_tnode_test *matches);
+const struct kap_tnode *kap_template_find_undefined_call(const struct kap_template *t);
+/* printf.c: kap_t_printf() without converting between integers and floats */
+void kap_t_printf_strictly(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n);
 void kap_tnode_text(struct kap_buf *b, const struct kap_tnode *n);    /* as Go prints it in messages */
 size_t kap_template_line(const struct kap_template *t, size_t pos);   /* from 1 */
 size_t kap_template_column(const struct kap_template *t, size_t pos); /* bytes before pos in its line */
@@ -127,6 +144,8 @@ void kap_tescape(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v);
 /* functions_text.c: appends what the function html makes of s */
 void kap_t_html(struct kap_buf *b, struct kap_str s);
 /* value.c */
+struct kap_tvalue kap_t_typed_map(struct kap_arena *a, const char *type, bool strings, const struct kap_tpair *v,
+                                  size_t n);
 const char *kap_t_type(struct kap_tvalue v); /* Go's name */
 bool kap_t_truth(struct kap_tvalue v);
 enum kap_t_basic { KAP_T_BASIC_NONE, KAP_T_BASIC_BOOL, KAP_T_BASIC_INT, KAP_T_BASIC_FLOAT, KAP_T_BASIC_STRING };

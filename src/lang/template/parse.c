@@ -33,11 +33,11 @@ static enum kap_status control(struct tp *ps, enum kap_tnode_kind kind, const ch
     ps->loops += kind == KAP_N_RANGE;
     KAP_TRY(item_list(ps, &n->body, &stop));
     ps->loops -= kind == KAP_N_RANGE;
-    if (stop->kind == KAP_N_ELSE && stop->pipe == NULL && kind == KAP_N_IF && stop->text.n) {
-        /* {{else if}}: an if of its own that shares the {{end}} */
+    if (stop->kind == KAP_N_ELSE && stop->pipe == NULL && kap_str_is(stop->text, context)) {
+        /* {{else if}} or {{else with}}: an action of its own that shares the {{end}} */
         struct kap_tnode *inner = NULL;
         n->otherwise = tp_node(ps, KAP_N_LIST, stop->pos);
-        KAP_TRY(control(ps, KAP_N_IF, "if", stop->pos, &inner));
+        KAP_TRY(control(ps, kind, context, stop->pos, &inner));
         tp_add_item(ps, n->otherwise, inner);
     } else if (stop->kind == KAP_N_ELSE) {
         KAP_TRY(item_list(ps, &n->otherwise, &stop));
@@ -61,7 +61,7 @@ static enum kap_status else_control(struct tp *ps, size_t pos, struct kap_tnode 
     struct kap_tnode *n = tp_node(ps, KAP_N_ELSE, pos);
     *ret = n;
     const struct token tok = tp_peek_nonspace(ps);
-    if (tok.kind == TK_KEYWORD && kap_str_is(tok.text, "if")) {
+    if (tok.kind == TK_KEYWORD && (kap_str_is(tok.text, "if") || kap_str_is(tok.text, "with"))) {
         n->text = tp_next_nonspace(ps).text;
         return KAP_OK;
     }
@@ -108,8 +108,10 @@ static enum kap_status add_definition(struct tp *ps, struct kap_str name, struct
             continue;
         if (!is_blank(old->body) && !is_blank(d->body))
             return tp_fail(ps, "template: multiple definition of template \"%.*s\"", KAP_STR_ARG(name));
-        if (is_blank(old->body))
+        if (is_blank(old->body)) {
             old->body = d->body;
+            old->source = d->source;
+        }
         return KAP_OK;
     }
     d->next = ps->t->defines;
@@ -129,9 +131,11 @@ static enum kap_status definition(struct tp *ps, struct kap_str name, const char
         return tp_fail(ps, "nested deeper than %d levels", KAP_T_MAX_DEPTH);
     struct kap_tdefine *d = KAP_ARENA_NEW(ps->t->arena, struct kap_tdefine);
     struct kap_tnode *stop = NULL;
+    const size_t start = ps->line_pos;
     KAP_TRY(item_list(ps, &d->body, &stop));
     if (stop->kind != KAP_N_END)
         return tp_fail(ps, "unexpected {{else}} in %s", context);
+    d->source = kap_strn(ps->t->text.p + start, stop->pos - start);
     KAP_TRY(add_definition(ps, name, d));
     memcpy(ps->vars, saved, sizeof saved);
     ps->nvars = nsaved;

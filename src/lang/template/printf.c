@@ -6,6 +6,7 @@
 static const struct fmt_spec plain = { .verb = "v", .verb_n = 1 };
 
 struct printer {
+    bool strict;
     struct kap_buf *out;
     struct kap_str format;
     size_t i; /* in the format */
@@ -114,7 +115,7 @@ static void read_width(struct printer *p, struct fmt_spec *sp)
 
 static void print_verb(struct printer *p)
 {
-    struct fmt_spec sp = { 0 };
+    struct fmt_spec sp = { .strict = p->strict };
     p->good_index = true;
     read_flags(p, &sp);
     read_width(p, &sp);
@@ -143,9 +144,10 @@ static void print_verb(struct printer *p)
         fmt_value(p->out, &sp, p->args[p->arg++]);
 }
 
-void kap_t_printf(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n)
+static void print_formatted(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n,
+                            bool strict)
 {
-    struct printer p = { .out = out, .format = format, .args = args, .nargs = n };
+    struct printer p = { .out = out, .format = format, .args = args, .nargs = n, .strict = strict };
     while (p.i < format.n && !out->failed) {
         const char *percent = memchr(format.p + p.i, '%', format.n - p.i);
         const size_t stop = percent ? (size_t)(percent - format.p) : format.n;
@@ -166,6 +168,16 @@ void kap_t_printf(struct kap_buf *out, struct kap_str format, const struct kap_t
             fmt_value(out, &plain, args[i]);
     }
     kap_buf_addc(out, ')');
+}
+
+void kap_t_printf(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n)
+{
+    print_formatted(out, format, args, n, false);
+}
+
+void kap_t_printf_strictly(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n)
+{
+    print_formatted(out, format, args, n, true);
 }
 
 static bool is_string(struct kap_tvalue v)

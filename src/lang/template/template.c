@@ -17,6 +17,15 @@ static enum kap_status compile(const char *name, struct kap_str text, unsigned f
     t->flags = flags;
     *ret = t;
     KAP_TRY(kap_template_parse(t, err));
+    const struct kap_tnode *call = flags & KAP_TEMPLATE_ALERTMANAGER ? kap_template_find_undefined_call(t) : NULL;
+    if (call) {
+        t->doubt = kap_arena_printf(t->arena, "template: %s: template \"%.*s\" not defined", name,
+                                    KAP_STR_ARG(call->text));
+        t->mistake = call->pos;
+        if (flags & KAP_TEMPLATE_HTML)
+            t->broken = t->doubt;
+        return KAP_OK;
+    }
     struct kap_error why;
     if ((flags & KAP_TEMPLATE_HTML) && kap_template_escape(t, &why) != KAP_OK)
         t->broken = kap_arena_strdup(t->arena, why.msg);

@@ -34,12 +34,19 @@ enum kap_tkind {
     KAP_T_JS, /* s: JavaScript source already, not escaped again in scripts (json in HTML templates) */
 };
 
+#define KAP_T_ZERO_TIME INT64_MIN /* stands for Go's time.Time{}, in the year 1 */
+
+enum kap_tcontent { KAP_T_PLAIN, KAP_T_SAFE_HTML, KAP_T_SAFE_URL };
+
 struct kap_tvalue {
     enum kap_tkind kind;
-    bool local; /* TIME: in the time zone of the process, else UTC */
+    enum kap_tcontent content; /* STRING: set by safeHtml and safeUrl */
     union {
         bool b;
-        int64_t i;
+        struct {
+            int64_t i;
+            const char *zone; /* TIME: "Local" or "Europe/Berlin"; NULL: UTC */
+        };
         double f;
         struct kap_str s;
         const struct kap_tmap *map;
@@ -105,6 +112,7 @@ struct kap_tvalue kap_t_tags(struct kap_arena *a, const struct kap_tags *t);
 struct kap_tvalue kap_t_fields(struct kap_arena *a, const struct kap_field *fields, size_t n);
 /* A map from pairs in any order, copied and sorted; type "map[string]interface {}". Of equal keys the last counts. */
 struct kap_tvalue kap_t_map(struct kap_arena *a, const struct kap_tpair *v, size_t n);
+struct kap_tvalue kap_t_string_map(struct kap_arena *a, const struct kap_tpair *v, size_t n); /* map[string]string */
 struct kap_tvalue kap_t_list(struct kap_arena *a, const char *type, const struct kap_tvalue *v, size_t n);
 /* What an httpPost or alert endpoint's row template sees: .Name, .Tags, .Values (maps, "time" a time). */
 struct kap_tvalue kap_t_row(struct kap_arena *a, const struct kap_row *row);
@@ -114,6 +122,9 @@ enum kap_template_flags {
     KAP_TEMPLATE_TEXT = 0,
     KAP_TEMPLATE_HTML = 1, /* contextual escaping: alert details */
     KAP_TEMPLATE_JSON = 2, /* the functions json (ends with a newline) and jsonCompact exist */
+    /* The functions of these programs exist, a missing label is empty, and integers and floats do not mix, as in Go. */
+    KAP_TEMPLATE_PROMETHEUS = 4,
+    KAP_TEMPLATE_ALERTMANAGER = 8,
 };
 
 struct kap_template;
@@ -135,6 +146,15 @@ bool kap_template_fill(const struct kap_template *t, const struct kap_tpair *fie
  * `scratch` takes intermediate strings. */
 enum kap_status kap_template_render(const struct kap_template *t, struct kap_tvalue dot, struct kap_arena *scratch,
                                     struct kap_buf *out, struct kap_error *err);
+
+struct kap_template_define {
+    struct kap_str name;
+    struct kap_str source; /* "{{define ..}}..{{end}}", which trims no text around it */
+};
+/* Returns copies in the arena. */
+struct kap_template_define *kap_template_defines(const struct kap_template *t, struct kap_arena *a, size_t *ret_n);
+/* Does it call a template that it does not define? The name is borrowed. */
+bool kap_template_missing(const struct kap_template *t, struct kap_str *ret_name);
 
 /* Go's fmt.Sprintf and fmt.Sprint over values, as templates' printf and print do. */
 void kap_t_printf(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n);

@@ -1,9 +1,9 @@
 #include "base/buf.h"
-#include "base/gotime.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/sort.h"
 #include "lang/template/internal.h"
+#include "lang/template/times.h"
 #include <math.h>
 #include <stdlib.h>
 
@@ -51,7 +51,8 @@ static int by_key(const void *a, const void *b)
     return cmp ? cmp : x->index < y->index ? -1 : 1;
 }
 
-struct kap_tvalue kap_t_map(struct kap_arena *a, const struct kap_tpair *v, size_t n)
+struct kap_tvalue kap_t_typed_map(struct kap_arena *a, const char *type, bool strings, const struct kap_tpair *v,
+                                  size_t n)
 {
     struct ordered *sorted = KAP_ARENA_ARRAY(a, struct ordered, n);
     struct kap_tpair *out = KAP_ARENA_ARRAY(a, struct kap_tpair, n);
@@ -64,7 +65,17 @@ struct kap_tvalue kap_t_map(struct kap_arena *a, const struct kap_tpair *v, size
             count--;
         out[count++] = sorted[i].pair;
     }
-    return map_value(a, "map[string]interface {}", false, out, count);
+    return map_value(a, type, strings, out, count);
+}
+
+struct kap_tvalue kap_t_map(struct kap_arena *a, const struct kap_tpair *v, size_t n)
+{
+    return kap_t_typed_map(a, "map[string]interface {}", false, v, n);
+}
+
+struct kap_tvalue kap_t_string_map(struct kap_arena *a, const struct kap_tpair *v, size_t n)
+{
+    return kap_t_typed_map(a, "map[string]string", true, v, n);
 }
 
 struct kap_tvalue kap_t_fields(struct kap_arena *a, const struct kap_field *fields, size_t n)
@@ -184,9 +195,9 @@ static void json_value(struct kap_json *j, struct kap_tvalue v)
     case KAP_T_STRING:
     case KAP_T_JS: kap_json_str(j, v.s); return;
     case KAP_T_TIME:
-        if (v.local) {
+        if (v.zone || kap_t_is_in_year_one(v.i)) {
             KAP_AUTO_BUF struct kap_buf text = { 0 };
-            kap_local_format(&text, v.i, KAP_STR("2006-01-02T15:04:05.999999999Z07:00"));
+            kap_t_format_time(&text, v, KAP_STR("2006-01-02T15:04:05.999999999Z07:00"));
             kap_json_str(j, kap_buf_str(&text));
         } else {
             kap_json_time(j, v.i);

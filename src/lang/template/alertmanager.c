@@ -1,0 +1,216 @@
+/* Alertmanager's methods of labels and alerts, and its functions for lists and times. */
+#include "lang/template/alertmanager.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "lang/template/functions.h"
+#include "lang/template/times.h"
+
+#define STRINGS_TYPE "[]string"
+
+enum { NAME, VALUE }; /* the fields of a pair */
+
+/* Values are recognised by the addresses of these names. */
+static const char kv_type[] = "template.KV", pairs_type[] = "template.Pairs", alerts_type[] = "template.Alerts";
+
+struct kap_tvalue kap_t_kv(struct kap_arena *a, const struct kap_tpair *v, size_t n)
+{
+    return kap_t_typed_map(a, kv_type, true, v, n);
+}
+
+struct kap_tvalue kap_t_alerts(struct kap_arena *a, const struct kap_tvalue *alerts, size_t n)
+{
+    return kap_t_list(a, alerts_type, alerts, n);
+}
+
+/* --- methods --- */
+
+static struct kap_tvalue make_pair(struct kap_arena *arena, struct kap_tpair label)
+{
+    struct kap_tpair *fields = KAP_ARENA_ARRAY(arena, struct kap_tpair, 2);
+    fields[NAME] = (struct kap_tpair){ KAP_STR("Name"), kap_t_str(label.key) };
+    fields[VALUE] = (struct kap_tpair){ KAP_STR("Value"), label.v };
+    struct kap_tstruct *pair = KAP_ARENA_NEW(arena, struct kap_tstruct);
+    *pair = (struct kap_tstruct){ .type = "template.Pair", .n = 2, .v = fields };
+    return kap_t_struct(pair);
+}
+
+/* The label alertname comes first. Pairs are returned as they are. */
+static struct kap_tvalue sort_pairs(struct kap_arena *arena, struct kap_tvalue labels)
+{
+    if (labels.kind == KAP_T_LIST)
+        return labels;
+    KAP_AUTO_FREE struct kap_tvalue *v = KAP_ARRAY(struct kap_tvalue, labels.map->n + 1);
+    for (size_t i = 0; i < labels.map->n; i++) {
+        const bool is_first = kap_str_is(labels.map->v[i].key, "alertname");
+        if (is_first)
+            memmove(v + 1, v, i * sizeof *v);
+        v[is_first ? 0 : i] = make_pair(arena, labels.map->v[i]);
+    }
+    return kap_t_list(arena, pairs_type, v, labels.map->n);
+}
+
+static struct kap_tvalue list_field(struct kap_arena *arena, struct kap_tvalue labels, size_t field)
+{
+    const struct kap_tlist *pairs = sort_pairs(arena, labels).list;
+    KAP_AUTO_FREE struct kap_tvalue *v = KAP_ARRAY(struct kap_tvalue, pairs->n + 1);
+    for (size_t i = 0; i < pairs->n; i++)
+        v[i] = pairs->v[i].st->v[field].v;
+    return kap_t_list(arena, STRINGS_TYPE, v, pairs->n);
+}
+
+KAP_T_METHOD(list_pairs)
+{
+    *ret = sort_pairs(c->arena, self);
+    return true;
+}
+
+KAP_T_METHOD(list_names)
+{
+    *ret = list_field(c->arena, self, NAME);
+    return true;
+}
+
+KAP_T_METHOD(list_values)
+{
+    *ret = list_field(c->arena, self, VALUE);
+    return true;
+}
+
+KAP_T_METHOD(remove_labels)
+{
+    if (!kap_t_require_type(c, a[0], STRINGS_TYPE))
+        return false;
+    KAP_AUTO_FREE struct kap_tpair *kept = KAP_ARRAY(struct kap_tpair, self.map->n + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < self.map->n; i++) {
+        bool is_removed = false;
+        for (size_t k = 0; k < a[0].list->n; k++)
+            is_removed |= kap_str_eq(a[0].list->v[k].s, self.map->v[i].key);
+        if (!is_removed)
+            kept[count++] = self.map->v[i];
+    }
+    *ret = kap_t_kv(c->arena, kept, count);
+    return true;
+}
+
+static bool has_status(const struct kap_tstruct *alert, const char *status)
+{
+    for (size_t i = 0; i < alert->n; i++)
+        if (kap_str_is(alert->v[i].key, "Status"))
+            return kap_str_is(alert->v[i].v.s, status);
+    return false;
+}
+
+/* Templates call .Firing inside of loops over the alerts, so the list is not copied if all alerts have the status. */
+static struct kap_tvalue select_alerts(struct kap_arena *arena, struct kap_tvalue alerts, const char *status)
+{
+    KAP_AUTO_FREE struct kap_tvalue *v = KAP_ARRAY(struct kap_tvalue, alerts.list->n + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < alerts.list->n; i++)
+        if (has_status(alerts.list->v[i].st, status))
+            v[count++] = alerts.list->v[i];
+    return count == alerts.list->n ? alerts : kap_t_alerts(arena, v, count);
+}
+
+KAP_T_METHOD(list_firing)
+{
+    *ret = select_alerts(c->arena, self, "firing");
+    return true;
+}
+
+KAP_T_METHOD(list_resolved)
+{
+    *ret = select_alerts(c->arena, self, "resolved");
+    return true;
+}
+
+const struct kap_tmethod *kap_tmethod_find_alertmanager(struct kap_tvalue of, struct kap_str name)
+{
+    static const struct {
+        const char *type;
+        struct kap_tmethod method;
+    } methods[] = {
+        { kv_type, { KAP_T_MAP, 0, "SortedPairs", list_pairs } },
+        { kv_type, { KAP_T_MAP, 0, "Names", list_names } },
+        { kv_type, { KAP_T_MAP, 0, "Values", list_values } },
+        { kv_type, { KAP_T_MAP, 1, "Remove", remove_labels } },
+        { pairs_type, { KAP_T_LIST, 0, "Names", list_names } },
+        { pairs_type, { KAP_T_LIST, 0, "Values", list_values } },
+        { alerts_type, { KAP_T_LIST, 0, "Firing", list_firing } },
+        { alerts_type, { KAP_T_LIST, 0, "Resolved", list_resolved } },
+    };
+    const char *type = kap_t_type(of);
+    for (size_t i = 0; i < KAP_COUNT(methods); i++)
+        if (methods[i].type == type && kap_str_is(name, methods[i].method.name))
+            return &methods[i].method;
+    return NULL;
+}
+
+/* --- functions --- */
+
+static KAP_T_FN(fn_join)
+{
+    if (!kap_t_require_type(c, a[1], STRINGS_TYPE))
+        return false;
+    struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
+    for (size_t i = 0; i < a[1].list->n; i++) {
+        if (i > 0)
+            kap_buf_add(&b, a[0].s);
+        kap_buf_add(&b, a[1].list->v[i].s);
+    }
+    return kap_t_give(c, &b, ret);
+}
+
+static KAP_T_FN(fn_string_slice)
+{
+    *ret = kap_t_list(c->arena, STRINGS_TYPE, a, n);
+    return true;
+}
+
+static KAP_T_FN(fn_date)
+{
+    return kap_t_require_type(c, a[1], "time.Time") && kap_tmethod_find(a[1], KAP_STR("Format"))->call(c, a[1], a, ret);
+}
+
+static KAP_T_FN(fn_tz)
+{
+    if (!kap_t_require_type(c, a[1], "time.Time"))
+        return false;
+    *ret = a[1];
+    ret->zone = kap_arena_str(c->arena, a[0].s).p;
+    return kap_time_zone_known(a[0].s) || kap_t_fail(c, "unknown time zone %s", ret->zone);
+}
+
+static KAP_T_FN(fn_now)
+{
+    *ret = kap_t_time(kap_clock_wall(&kap_clock_system));
+    ret->zone = "Local";
+    return true;
+}
+
+static KAP_T_FN(fn_since)
+{
+    if (!kap_t_require_type(c, a[0], "time.Time"))
+        return false;
+    *ret = kap_t_duration(kap_t_subtract_times(kap_clock_wall(&kap_clock_system), a[0].i));
+    return true;
+}
+
+static KAP_T_FN(fn_to_json)
+{
+    const bool ok = kap_fn_json_compact(c, a, n, ret);
+    ret->kind = KAP_T_STRING;
+    return ok;
+}
+
+const struct kap_tfn kap_t_alertmanager_functions[] = {
+    { "date", 2, 2, fn_date, KAP_TEMPLATE_ALERTMANAGER, 1 },
+    { "join", 2, 2, fn_join, KAP_TEMPLATE_ALERTMANAGER, 1 },
+    { "now", 0, 0, fn_now, KAP_TEMPLATE_ALERTMANAGER },
+    { "since", 1, 1, fn_since, KAP_TEMPLATE_ALERTMANAGER },
+    { "stringSlice", 0, -1, fn_string_slice, KAP_TEMPLATE_ALERTMANAGER, SIZE_MAX },
+    { "toJson", 1, 1, fn_to_json, KAP_TEMPLATE_ALERTMANAGER },
+    { "tz", 2, 2, fn_tz, KAP_TEMPLATE_ALERTMANAGER, 1 },
+    { 0 },
+};

@@ -1,0 +1,159 @@
+/* Prometheus' functions that show a number with a unit, or convert it to a time or a duration. */
+#include "lang/template/functions.h"
+
+#include "base/mem.h"
+#include "base/number.h"
+#include "base/prom_duration.h"
+
+#include <math.h>
+
+enum { PREFIXES = 9 };
+
+static bool read_number(struct kap_tcall *c, struct kap_tvalue v, double *ret)
+{
+    *ret = 0;
+    switch (v.kind) {
+    case KAP_T_FLOAT: *ret = v.f; return true;
+    case KAP_T_INT:
+    case KAP_T_INT64: *ret = (double)v.i; return true;
+    case KAP_T_DURATION: *ret = (double)v.i / 1e9; return true;
+    case KAP_T_STRING: break;
+    default: return kap_t_fail(c, "can't convert %s to float", kap_t_is_nil(v) ? "<nil>" : kap_t_type(v));
+    }
+    if (kap_str_to_f64(v.s, ret))
+        return true;
+    KAP_AUTO_BUF struct kap_buf quoted = { 0 };
+    kap_t_quote(&quoted, v.s);
+    return kap_t_fail(c, "strconv.ParseFloat: parsing %s: invalid syntax", quoted.p);
+}
+
+/* With four significant digits. */
+static bool give_rounded(struct kap_tcall *c, double f, const char *prefix, const char *unit, struct kap_tvalue *ret)
+{
+    struct kap_buf b = { 0 };
+    kap_number_format(&b, f, 'g', 4);
+    kap_buf_addf(&b, "%s%s", prefix, unit);
+    return kap_t_give(c, &b, ret);
+}
+
+static bool give_fraction(struct kap_tcall *c, double f, const char *unit, struct kap_tvalue *ret)
+{
+    static const char *const prefixes[PREFIXES] = { "", "m", "u", "n", "p", "f", "a", "z", "y" };
+    size_t i = 0;
+    for (; i + 1 < PREFIXES && f != 0 && fabs(f) < 1; i++)
+        f *= 1000;
+    return give_rounded(c, f, prefixes[i], unit, ret);
+}
+
+static bool give_multiple(struct kap_tcall *c, double f, int base, struct kap_tvalue *ret)
+{
+    static const char *const prefixes[PREFIXES] = { "", "k", "M", "G", "T", "P", "E", "Z", "Y" };
+    size_t i = 0;
+    for (; i + 1 < PREFIXES && isfinite(f) && fabs(f) >= base; i++)
+        f /= base;
+    return give_rounded(c, f, prefixes[i], i > 0 && base == 1024 ? "i" : "", ret);
+}
+
+static KAP_T_FN(fn_humanize)
+{
+    double f;
+    return read_number(c, a[0], &f) && (fabs(f) < 1 ? give_fraction(c, f, "", ret) : give_multiple(c, f, 1000, ret));
+}
+
+static KAP_T_FN(fn_humanize_1024)
+{
+    double f;
+    return read_number(c, a[0], &f) && give_multiple(c, f, 1024, ret);
+}
+
+static KAP_T_FN(fn_humanize_percentage)
+{
+    double f;
+    return read_number(c, a[0], &f) && give_rounded(c, f * 100, "", "%", ret);
+}
+
+/* Out of range, the result is that of Go on amd64. */
+static int64_t truncate_float(double f)
+{
+    return fabs(f) < 0x1p63 ? (int64_t)f : INT64_MIN;
+}
+
+static KAP_T_FN(fn_humanize_duration)
+{
+    double f;
+    if (!read_number(c, a[0], &f))
+        return false;
+    if (!isfinite(f))
+        return give_rounded(c, f, "", "", ret);
+    if (fabs(f) < 60)
+        return give_fraction(c, f, "s", ret);
+    const long long seconds = truncate_float(fabs(f));
+    struct kap_buf b = { 0 };
+    kap_buf_adds(&b, f < 0 ? "-" : "");
+    if (seconds / 86400)
+        kap_buf_addf(&b, "%lldd ", seconds / 86400);
+    if (seconds / 3600)
+        kap_buf_addf(&b, "%lldh ", seconds / 3600 % 24);
+    kap_buf_addf(&b, "%lldm %llds", seconds / 60 % 60, seconds % 60);
+    return kap_t_give(c, &b, ret);
+}
+
+/* Prometheus' times are whole milliseconds. */
+static bool give_time(struct kap_tcall *c, double seconds, struct kap_tvalue *ret)
+{
+    const int64_t ns = truncate_float(seconds * 1e9);
+    *ret = kap_t_time(ns - ns % KAP_MS);
+    if (ns != INT64_MIN)
+        return true;
+    if (!isfinite(seconds))
+        return kap_t_fail(c, "value is NaN or Inf");
+    KAP_AUTO_BUF struct kap_buf number = { 0 };
+    kap_number_format(&number, seconds, 'g', -1);
+    return kap_t_fail(c, "%s cannot be represented as a nanoseconds timestamp since it overflows int64", number.p);
+}
+
+static KAP_T_FN(fn_humanize_timestamp)
+{
+    double f;
+    struct kap_tvalue time;
+    if (!read_number(c, a[0], &f))
+        return false;
+    return isfinite(f) ? give_time(c, f, &time) && kap_fn_print(c, &time, 1, ret) : give_rounded(c, f, "", "", ret);
+}
+
+static KAP_T_FN(fn_to_time)
+{
+    double f;
+    return read_number(c, a[0], &f) && give_time(c, f, ret);
+}
+
+static KAP_T_FN(fn_to_duration)
+{
+    double f;
+    const bool ok = read_number(c, a[0], &f);
+    *ret = kap_t_duration(truncate_float(f * 1e9));
+    return ok;
+}
+
+static KAP_T_FN(fn_parse_duration)
+{
+    const bool is_negative = kap_str_has_prefix(a[0].s, KAP_STR("-"));
+    int64_t ns;
+    if (kap_duration_parse_prometheus(is_negative ? kap_strn(a[0].s.p + 1, a[0].s.n - 1) : a[0].s, &ns, c->err) !=
+        KAP_OK)
+        return false;
+    *ret = kap_t_float((double)(is_negative ? -ns : ns) / 1e9);
+    return true;
+}
+
+const struct kap_tfn kap_t_humanize_functions[] = {
+    { "humanize", 1, 1, fn_humanize, KAP_TEMPLATE_PROMETHEUS },
+    { "humanize1024", 1, 1, fn_humanize_1024, KAP_TEMPLATE_PROMETHEUS },
+    { "humanizeDuration", 1, 1, fn_humanize_duration, KAP_T_DIALECTS },
+    { "humanizePercentage", 1, 1, fn_humanize_percentage, KAP_TEMPLATE_PROMETHEUS },
+    { "humanizeTimestamp", 1, 1, fn_humanize_timestamp, KAP_TEMPLATE_PROMETHEUS },
+    { "parseDuration", 1, 1, fn_parse_duration, KAP_TEMPLATE_PROMETHEUS, 1 },
+    { "toDuration", 1, 1, fn_to_duration, KAP_TEMPLATE_PROMETHEUS },
+    { "toTime", 1, 1, fn_to_time, KAP_TEMPLATE_PROMETHEUS },
+    { 0 },
+};

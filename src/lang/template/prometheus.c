@@ -1,0 +1,171 @@
+#include "lang/template/prometheus.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/percent.h"
+#include "base/url.h"
+#include "lang/template/functions.h"
+
+#include <math.h>
+
+#define RESULT_TYPE "template.queryResult"
+#define SAMPLE_TYPE "*template.sample"
+
+/* --- queries: a template runs in a worker, which cannot wait for a store, so each result is empty --- */
+
+static KAP_T_FN(fn_query)
+{
+    *ret = kap_t_list(c->arena, RESULT_TYPE, NULL, 0);
+    return true;
+}
+
+static KAP_T_FN(fn_sort_by_label)
+{
+    *ret = a[1];
+    return kap_t_require_type(c, a[1], RESULT_TYPE);
+}
+
+/* Prometheus fails for an empty result. A sample without labels and value keeps the rest of the text. */
+static KAP_T_FN(fn_first)
+{
+    struct kap_tpair *fields = KAP_ARENA_ARRAY(c->arena, struct kap_tpair, 2);
+    fields[0] = (struct kap_tpair){ KAP_STR("Labels"), kap_t_tags(c->arena, NULL) };
+    fields[1] = (struct kap_tpair){ KAP_STR("Value"), kap_t_float(NAN) };
+    struct kap_tstruct *sample = KAP_ARENA_NEW(c->arena, struct kap_tstruct);
+    *sample = (struct kap_tstruct){ .type = SAMPLE_TYPE, .n = 2, .v = fields };
+    *ret = kap_t_struct(sample);
+    return kap_t_require_type(c, a[0], RESULT_TYPE);
+}
+
+static KAP_T_FN(fn_label)
+{
+    *ret = kap_t_str(KAP_STR(""));
+    return kap_t_require_type(c, a[n - 1], SAMPLE_TYPE);
+}
+
+static KAP_T_FN(fn_value)
+{
+    *ret = kap_t_float(NAN);
+    return kap_t_require_type(c, a[0], SAMPLE_TYPE);
+}
+
+/* --- other functions --- */
+
+static KAP_T_FN(fn_args)
+{
+    struct kap_tpair *pairs = KAP_ARENA_ARRAY(c->arena, struct kap_tpair, n);
+    for (size_t i = 0; i < n; i++)
+        pairs[i] = (struct kap_tpair){ kap_str(kap_arena_printf(c->arena, "arg%zu", i)), a[i] };
+    *ret = kap_t_map(c->arena, pairs, n);
+    return true;
+}
+
+static bool give_link(struct kap_tcall *c, struct kap_str expression, int tab, struct kap_tvalue *ret)
+{
+    struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
+    kap_buf_adds(&b, "/graph?g0.expr=");
+    kap_url_escape(&b, expression);
+    kap_buf_addf(&b, "&g0.tab=%d", tab);
+    return kap_t_give(c, &b, ret);
+}
+
+static KAP_T_FN(fn_graph_link)
+{
+    return give_link(c, a[0].s, 0, ret);
+}
+
+static KAP_T_FN(fn_table_link)
+{
+    return give_link(c, a[0].s, 1, ret);
+}
+
+static struct kap_str get_external_url(const struct kap_rule_data *rule)
+{
+    return rule && rule->external_url.n ? rule->external_url : kap_str("");
+}
+
+static KAP_T_FN(fn_external_url)
+{
+    *ret = kap_t_str(get_external_url(c->rule));
+    return true;
+}
+
+static KAP_T_FN(fn_path_prefix)
+{
+    *ret = kap_t_str(kap_percent_decode(c->arena, kap_url_split(get_external_url(c->rule)).path, 0));
+    return true;
+}
+
+static KAP_T_FN(fn_now)
+{
+    const int64_t ms = c->rule ? c->rule->time_ns / KAP_MS : 0;
+    *ret = kap_t_float((double)ms / 1000);
+    return true;
+}
+
+const struct kap_tfn kap_t_prometheus_functions[] = {
+    { "args", 0, -1, fn_args, KAP_TEMPLATE_PROMETHEUS },
+    { "externalURL", 0, 0, fn_external_url, KAP_TEMPLATE_PROMETHEUS },
+    { "first", 1, 1, fn_first, KAP_TEMPLATE_PROMETHEUS },
+    { "graphLink", 1, 1, fn_graph_link, KAP_TEMPLATE_PROMETHEUS, 1 },
+    { "label", 2, 2, fn_label, KAP_TEMPLATE_PROMETHEUS, 1 },
+    { "now", 0, 0, fn_now, KAP_TEMPLATE_PROMETHEUS },
+    { "pathPrefix", 0, 0, fn_path_prefix, KAP_TEMPLATE_PROMETHEUS },
+    { "query", 1, 1, fn_query, KAP_TEMPLATE_PROMETHEUS, 1 },
+    { "sortByLabel", 2, 2, fn_sort_by_label, KAP_TEMPLATE_PROMETHEUS, 1 },
+    { "strvalue", 1, 1, fn_label, KAP_TEMPLATE_PROMETHEUS },
+    { "tableLink", 1, 1, fn_table_link, KAP_TEMPLATE_PROMETHEUS, 1 },
+    { "value", 1, 1, fn_value, KAP_TEMPLATE_PROMETHEUS },
+    { 0 },
+};
+
+/* --- templates --- */
+
+/* The variables are declared before the text, as in Prometheus, so that errors name the same columns. */
+enum kap_status kap_rule_template_new(struct kap_str alert, struct kap_str text, struct kap_template **ret,
+                                      struct kap_error *err)
+{
+    if (text.n == 0 || !memmem(text.p, text.n, "{{", 2))
+        return kap_template_new("text", text, KAP_TEMPLATE_PROMETHEUS, ret, err);
+    KAP_AUTO_FREE char *name = kap_asprintf("__alert_%.*s", KAP_STR_ARG(alert));
+    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    kap_buf_adds(&whole, "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}"
+                         "{{$externalURL := .ExternalURL}}{{$value := .Value}}");
+    kap_buf_add(&whole, text);
+    return kap_template_new(name, kap_buf_str(&whole), KAP_TEMPLATE_PROMETHEUS, ret, err);
+}
+
+bool kap_rule_template_expand(const struct kap_template *t, const struct kap_rule_data *data, struct kap_arena *scratch,
+                              struct kap_buf *out)
+{
+    const struct kap_tpair fields[] = {
+        { KAP_STR("Labels"), data->labels },
+        { KAP_STR("ExternalLabels"), data->external_labels },
+        { KAP_STR("ExternalURL"), kap_t_str(get_external_url(data)) },
+        { KAP_STR("Value"), kap_t_float(data->value) },
+    };
+    const struct kap_tstruct dot = {
+        .type = "struct { Labels map[string]string; ExternalLabels map[string]string; "
+                "ExternalURL string; Value float64 }",
+        .n = KAP_COUNT(fields),
+        .v = fields,
+    };
+    const size_t before = out->n;
+    struct kap_error err;
+    if (kap_template_run(t, kap_t_struct(&dot), data, scratch, out, &err) == KAP_OK)
+        return true;
+    out->n = before;
+    out->failed = false;
+    kap_buf_addf(out, "<error expanding template: error executing template %s: %s>", t->name, err.msg);
+    return false;
+}
+
+static bool is_query(const struct kap_template *t, const struct kap_tnode *n)
+{
+    return n->kind == KAP_N_FUNCTION && n->fn->call == fn_query;
+}
+
+bool kap_rule_template_has_query(const struct kap_template *t)
+{
+    return kap_template_find_node(t, is_query) != NULL;
+}

@@ -1,0 +1,82 @@
+#include "lang/template/times.h"
+
+#include "base/duration.h"
+#include "base/tz.h"
+
+#include <stdio.h>
+
+bool kap_t_is_in_year_one(int64_t time_ns)
+{
+    return time_ns < KAP_T_ZERO_TIME + 24 * KAP_HOUR;
+}
+
+/* Returns NULL, which is UTC, if the zone's file has gone since the function tz checked it. */
+static struct kap_tz *load_zone(const char *name)
+{
+    struct kap_tz *tz = NULL;
+    return kap_tz_new(kap_str(name), &tz, NULL) == KAP_OK ? tz : NULL;
+}
+
+static struct kap_local find_zone(struct kap_tvalue time)
+{
+    struct kap_local zone = { 0, "UTC" };
+    if (!time.zone)
+        return zone;
+    if (strcmp(time.zone, "Local") == 0)
+        return kap_local(time.i);
+    struct kap_tz *tz = load_zone(time.zone);
+    zone.ahead_s = (int)kap_tz_ahead_s(tz, kap_instant_ns(time.i / KAP_S));
+    (void)snprintf(zone.name, sizeof zone.name, "%s", kap_tz_find_abbreviation(tz, zone.ahead_s));
+    kap_tz_free(tz);
+    return zone;
+}
+
+static struct kap_civil split_in_zone(int64_t time_ns, int ahead_s)
+{
+    if (!kap_t_is_in_year_one(time_ns))
+        return kap_civil((int64_t)((uint64_t)time_ns + (uint64_t)(ahead_s * KAP_S)));
+    const int64_t year_2001_s = 978307200; /* the calendar repeats after 400 years */
+    struct kap_civil c = kap_civil(time_ns - KAP_T_ZERO_TIME + (year_2001_s + ahead_s) * KAP_S);
+    c.year -= 2000;
+    return c;
+}
+
+struct kap_civil kap_t_split_time(struct kap_tvalue time)
+{
+    return split_in_zone(time.i, find_zone(time).ahead_s);
+}
+
+void kap_t_format_time(struct kap_buf *b, struct kap_tvalue time, struct kap_str layout)
+{
+    const struct kap_local zone = find_zone(time);
+    kap_civil_format(b, split_in_zone(time.i, zone.ahead_s), layout, &zone);
+}
+
+static __int128 widen_time(int64_t time_ns)
+{
+    return kap_t_is_in_year_one(time_ns) ? (__int128)KAP_T_ZERO_TIME_S * KAP_S + (time_ns - KAP_T_ZERO_TIME) : time_ns;
+}
+
+int64_t kap_t_count_units(int64_t time_ns, int64_t unit_ns)
+{
+    const __int128 ns = widen_time(time_ns);
+    return (int64_t)(ns / unit_ns - (ns % unit_ns < 0));
+}
+
+int64_t kap_t_subtract_times(int64_t a_ns, int64_t b_ns)
+{
+    const __int128 ns = widen_time(a_ns) - widen_time(b_ns);
+    return ns > INT64_MAX ? INT64_MAX : ns < INT64_MIN ? INT64_MIN : (int64_t)ns;
+}
+
+int64_t kap_t_convert_to_utc(int64_t local_ns, const char *zone)
+{
+    if (!zone)
+        return local_ns;
+    const bool is_local = strcmp(zone, "Local") == 0;
+    struct kap_tz *tz = is_local ? NULL : load_zone(zone);
+    const int64_t local_s = kap_t_count_units(local_ns, KAP_S);
+    const int64_t ahead_s = local_s - kap_tz_to_utc(is_local ? &kap_tz_local : tz, local_s, KAP_TZ_LIKE_GO);
+    kap_tz_free(tz);
+    return (int64_t)((uint64_t)local_ns - (uint64_t)(ahead_s * KAP_S));
+}
