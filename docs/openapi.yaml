@@ -5195,7 +5195,7 @@ components:
               value: {type: number}
         series:
           type: object
-          description: 'What was judged: milliseconds, values and levels (0 OK to 3 CRITICAL).'
+          description: 'The field or expression that decides the level, also through stateDuration or stateCount: milliseconds, values and levels (0 OK to 3 CRITICAL).'
           required: [field, from, times, values]
           properties:
             field: {type: string}

@@ -110,7 +110,7 @@ static enum kap_status open_parts(struct kap_node *n, struct state *s, struct ka
 static void open_judged(struct kap_node *n, struct state *s)
 {
     if (!kap_node_services(n)->hurries) /* replays need no samples for GET /explain */
-        kap_judged_open(&s->judged, s->compiled->levels, kap_node_task(n), kap_node_name(n));
+        kap_judged_open(&s->judged, s->compiled->levels, kap_node_task(n), kap_node_graph(n));
     kap_node_follow(n, kap_judged_follows(&s->judged));
 }
 

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/small.h"
+#include "stream/nodes/measure.h"
 #include "stream/runtime/window_ring.h"
 
 #include <math.h>
@@ -29,26 +30,40 @@ static struct kap_judged_series *find(const struct kap_judged_rest *r, const str
 
 /* --- life --- */
 
+static void add_name(struct kap_judged_rest *r, const struct kap_sym *name)
+{
+    size_t k = 0;
+    while (k < r->nnames && r->columns[k].field != name)
+        k++;
+    if (k == r->nnames && k < KAP_JUDGED_NAMES)
+        r->columns[r->nnames++].field = name;
+}
+
+/* Adds the names that the condition reads, and those that its timers read. */
 static void add_names(struct kap_judged_rest *r, const struct kap_lambda *l)
 {
     const struct kap_sym *const *refs;
     const size_t n = l ? kap_lambda_refs(l, &refs) : 0;
+    struct kap_columns timed = { 0 };
     for (size_t i = 0; i < n; i++) {
-        size_t k = 0;
-        while (k < r->nnames && r->columns[k].field != refs[i])
-            k++;
-        if (k == r->nnames && k < KAP_JUDGED_NAMES)
-            r->columns[r->nnames++].field = refs[i];
+        const struct kap_expr *condition = kap_measure_find_timed(r->alert, kap_sym_str(refs[i]));
+        add_name(r, refs[i]);
+        if (condition)
+            kap_columns_expr(&timed, condition);
     }
+    for (size_t i = 0; i < timed.n; i++)
+        add_name(r, timed.names[i]);
+    kap_columns_done(&timed);
     r->ncolumns = r->nnames;
 }
 
 void kap_judged_open(struct kap_judged *j, struct kap_lambda *const levels[KAP_JUDGED_LEVELS], struct kap_str task,
-                     const char *node)
+                     const struct kap_graph_node *node)
 {
     struct kap_judged_rest *r = KAP_NEW(struct kap_judged_rest);
     r->task = kap_strndup(task.p, task.n);
-    r->node = kap_strdup(node);
+    r->node = kap_strdup(node->name);
+    r->alert = node;
     r->levels = levels;
     for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
         add_names(r, levels[l]);

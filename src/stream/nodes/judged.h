@@ -20,7 +20,7 @@ struct kap_judged {
 /* `levels`: the conditions of the levels; NULL: no condition. The node continues with the samples that it had when it was
  * closed minutes ago, as when its task is defined anew; not if `task` is "". */
 void kap_judged_open(struct kap_judged *j, struct kap_lambda *const levels[KAP_JUDGED_LEVELS], struct kap_str task,
-                     const char *node);
+                     const struct kap_graph_node *node);
 void kap_judged_close(struct kap_judged *j);
 static inline bool kap_judged_wants(const struct kap_judged *j, const struct kap_point *p)
 {

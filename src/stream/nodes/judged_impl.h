@@ -6,7 +6,7 @@
 #include "stream/nodes/judged.h"
 #include "stream/runtime/columns.h"
 
-enum { KAP_JUDGED_NAMES = 4, KAP_JUDGED_COLUMNS = 16, KAP_JUDGED_ABOVE = 8 };
+enum { KAP_JUDGED_NAMES = 6, KAP_JUDGED_COLUMNS = 16, KAP_JUDGED_ABOVE = 8 };
 
 /* The samples of a series: a ring, and a row of values for each sample. Row 0 has the latest values. */
 struct kap_judged_series {
@@ -38,6 +38,7 @@ struct kap_judged_column {             /* of the rows */
 };
 
 struct kap_judged_rest {
+    const struct kap_graph_node *alert;
     struct kap_lambda *const *levels;
     struct kap_judged_column columns[KAP_JUDGED_COLUMNS]; /* first the `nnames` fields that the conditions read */
     size_t nnames, ncolumns;

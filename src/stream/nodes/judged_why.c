@@ -5,6 +5,9 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "stream/nodes/measure.h"
+#include "stream/nodes/nodes.h"
+#include "stream/nodes/state_tracking.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -20,6 +23,7 @@ struct moment { /* of a series: its values at a time */
     enum kap_level level;
     struct kap_field fields[KAP_JUDGED_NAMES];
     size_t nfields;
+    struct kap_lambda_env point; /* of these fields */
     struct kap_arena *arena;
 };
 
@@ -38,93 +42,71 @@ static double as_written(float v)
     return strtod(text, NULL);
 }
 
-/* Finds the latest sample up to that time. */
-static bool find_moment(struct moment *m, int64_t at_ns)
+/* Sample s->n stands for the latest point. */
+static void load_sample(struct moment *m, size_t sample)
 {
     const struct kap_judged_series *s = m->s;
-    const bool is_last = s->last_ns <= at_ns;
-    size_t n = 0;
+    const bool is_last = sample == s->n;
     m->nfields = 0;
-    while (!is_last && n < s->n && kap_judged_sample(s, n)->time_ns <= at_ns)
-        n++;
-    if (!is_last && n == 0)
-        return false;
-    m->time_ns = is_last ? s->last_ns : kap_judged_sample(s, n - 1)->time_ns;
-    m->level = is_last ? s->level : (enum kap_level)kap_judged_sample(s, n - 1)->level;
-    m->row = is_last ? s->rows : kap_judged_row(s, n - 1);
+    m->time_ns = is_last ? s->last_ns : kap_judged_sample(s, sample)->time_ns;
+    m->level = is_last ? s->level : (enum kap_level)kap_judged_sample(s, sample)->level;
+    m->row = is_last ? s->rows : kap_judged_row(s, sample);
     for (size_t i = 0; i < m->r->nnames; i++) {
         const double v = is_last ? s->last[i] : as_written(m->row[i]);
         if (!isnan(v))
             m->fields[m->nfields++] = (struct kap_field){ m->r->columns[i].field, value_of(m->r, i, v) };
     }
-    return true;
-}
-
-static bool evaluate(const struct moment *m, const struct kap_expr *e, struct kap_value *ret)
-{
-    struct kap_lambda *l;
-    if (kap_lambda_borrow(e, NULL, &l, NULL) != KAP_OK)
-        return false;
-    const struct kap_lambda_env env = {
-        .fields = m->fields, .nfields = m->nfields, .tags = m->s->tags, .time_ns = m->time_ns, .scratch = m->arena
+    m->point = (struct kap_lambda_env){
+        .fields = m->fields, .nfields = m->nfields, .tags = s->tags, .time_ns = m->time_ns, .scratch = m->arena
     };
-    const bool good = !kap_lambda_stateful(l) && kap_lambda_eval(l, NULL, &env, ret, NULL) == KAP_OK;
-    kap_lambda_free(l);
-    return good;
 }
 
-static bool number(const struct moment *m, const struct kap_expr *e, double *ret)
+/* Loads the latest sample up to that time. False: there is none, and the latest point is loaded. */
+static bool find_moment(struct moment *m, int64_t at_ns)
 {
-    struct kap_value v;
-    if (!evaluate(m, e, &v) || (v.type != KAP_FLOAT && v.type != KAP_INT && v.type != KAP_DURATION))
-        return false;
-    *ret = v.type == KAP_FLOAT ? v.f : (double)v.i;
-    return true;
+    const struct kap_judged_series *s = m->s;
+    const bool is_last = s->last_ns <= at_ns;
+    size_t n = 0;
+    while (!is_last && n < s->n && kap_judged_sample(s, n)->time_ns <= at_ns)
+        n++;
+    load_sample(m, n ? n - 1 : s->n);
+    return is_last || n > 0;
 }
 
-struct nearest {              /* the comparison that decides a condition */
-    const struct kap_expr *e; /* NULL: it cannot be determined */
-    const struct kap_expr *left;
-    enum kap_op op; /* with the limit on the right side */
-    double value, limit, missing;
-};
-
-static enum kap_op turned(enum kap_op op)
+/* The first field of the moment that the expression reads; NULL: none. */
+static const struct kap_sym *find_field(const struct moment *m, const struct kap_expr *e)
 {
-    return op == KAP_OP_LT ? KAP_OP_GT : op == KAP_OP_LE ? KAP_OP_GE : op == KAP_OP_GT ? KAP_OP_LT : KAP_OP_LE;
+    struct kap_columns read = { 0 };
+    size_t i = 0;
+    kap_columns_expr(&read, e);
+    while (i < m->nfields && !kap_columns_has(&read, m->fields[i].key))
+        i++;
+    kap_columns_done(&read);
+    return i < m->nfields ? m->fields[i].key : NULL;
 }
 
-static bool compares(const struct kap_expr *e)
+/* The timer itself is shown if no number that it reads reaches the alert. */
+static struct kap_measure measure_level(const struct moment *m, int level)
 {
-    return e->kind == KAP_EXPR_BINARY &&
-           (e->op == KAP_OP_LT || e->op == KAP_OP_LE || e->op == KAP_OP_GT || e->op == KAP_OP_GE);
+    if (!m->r->levels[level])
+        return (struct kap_measure){ 0 };
+    const struct kap_expr *condition = kap_lambda_expr(m->r->levels[level]);
+    const struct kap_measure found = kap_measure_find(m->r->alert, &m->point, condition);
+    if (found.comparison.e || find_field(m, found.condition))
+        return found;
+    return (struct kap_measure){ condition, kap_comparison_find(&m->point, condition) };
 }
 
-static struct nearest comparison(const struct moment *m, const struct kap_expr *e)
+/* The level to explain is the present one. For OK it is the lowest one with a limit, else the highest one. */
+static enum kap_level choose_level(const struct moment *m, const struct kap_measure *measures)
 {
-    const bool turn = e->left->kind == KAP_EXPR_LITERAL;
-    struct nearest n = { e, turn ? e->right : e->left, turn ? turned(e->op) : e->op, 0, 0, 0 };
-    if (!number(m, n.left, &n.value) || !number(m, turn ? e->left : e->right, &n.limit))
-        return (struct nearest){ 0 };
-    const bool holds = n.op == KAP_OP_LT   ? n.value < n.limit
-                       : n.op == KAP_OP_LE ? n.value <= n.limit
-                       : n.op == KAP_OP_GT ? n.value > n.limit
-                                           : n.value >= n.limit;
-    n.missing = holds ? 0 : fabs(n.value - n.limit);
-    return n;
-}
-
-/* For AND the operand that is farthest from being true decides, for OR the nearest one. */
-static struct nearest find_nearest(const struct moment *m, const struct kap_expr *e)
-{
-    if (compares(e))
-        return comparison(m, e);
-    if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_AND && e->op != KAP_OP_OR))
-        return (struct nearest){ 0 };
-    const struct nearest a = find_nearest(m, e->left), b = find_nearest(m, e->right);
-    if (!a.e || !b.e)
-        return a.e ? a : b;
-    return (a.missing >= b.missing) == (e->op == KAP_OP_AND) ? a : b;
+    int chosen = (int)m->level;
+    if (measures[chosen].condition)
+        return m->level;
+    for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL && !measures[chosen].comparison.e; l++)
+        if (measures[l].condition)
+            chosen = l;
+    return (enum kap_level)chosen;
 }
 
 /* --- writing --- */
@@ -180,14 +162,15 @@ static void write_operands(const struct moment *m, const struct kap_lambda *l, s
     kap_json_array_end(j);
 }
 
-static void write_condition(const struct moment *m, enum kap_level level, const struct nearest *n, struct kap_json *j)
+static void write_condition(const struct moment *m, enum kap_level level, struct kap_json *j)
 {
     const struct kap_lambda *l = m->r->levels[level];
+    const struct kap_comparison nearest = kap_comparison_find(&m->point, kap_lambda_expr(l)), *n = &nearest;
     struct kap_value v;
     kap_json_object(j);
     kap_json_member_str(j, "level", kap_str(kap_level_name(level)));
     expression(j, "text", kap_lambda_expr(l));
-    if (evaluate(m, kap_lambda_expr(l), &v) && v.type == KAP_BOOL)
+    if (kap_measure_evaluate(&m->point, kap_lambda_expr(l), &v) && v.type == KAP_BOOL)
         kap_json_member_bool(j, "holds", v.b);
     write_operands(m, l, j);
     if (n->e) {
@@ -204,27 +187,22 @@ static void write_condition(const struct moment *m, enum kap_level level, const 
 }
 
 /* "used was 84: WARNING needs more than 85" */
-static void write_sentence(const struct moment *m, const struct nearest *near, struct kap_json *j)
+static void write_sentence(enum kap_level level, const struct kap_measure *measure, struct kap_json *j)
 {
-    static const char *const needs[] = {
-        [KAP_OP_LT] = "less than", [KAP_OP_LE] = "at most", [KAP_OP_GT] = "more than", [KAP_OP_GE] = "at least"
-    };
-    /* Explains the present level, or INFO if it is OK. A level that cannot be explained is replaced by the next higher
-     * one. */
-    int l = m->level != KAP_LEVEL_OK ? (int)m->level : KAP_LEVEL_INFO;
-    while (l < KAP_LEVEL_CRITICAL && !near[l].e)
-        l++;
-    if (!near[l].e)
+    const struct kap_comparison *c = &measure->comparison;
+    if (!c->e)
         return;
-    KAP_AUTO_BUF struct kap_buf b = { 0 }, what = { 0 };
-    kap_expr_format(&what, near[l].left);
-    const struct kap_str name = near[l].left->kind == KAP_EXPR_REFERENCE ? near[l].left->name : kap_buf_str(&what);
-    kap_buf_addf(&b, "%.*s was %.6g: %s needs %s %.6g", KAP_STR_ARG(name), near[l].value,
-                 kap_level_name((enum kap_level)l), needs[near[l].op], near[l].limit);
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_comparison_write_name(c, &b);
+    kap_buf_adds(&b, " was ");
+    kap_measure_write_number(c->value, c->limit, &b);
+    kap_buf_addf(&b, ": %s needs ", kap_level_name(level));
+    kap_comparison_write_limit(c, &b);
+    kap_measure_write_timer(measure, &b);
     kap_json_member_str(j, "sentence", kap_buf_str(&b));
 }
 
-/* Writes the values of a column for each sample, and the latest one. Column 0 is the field that the condition reads. */
+/* Writes the values of a column for each sample, and the latest one. */
 static void write_column(const struct kap_judged_series *s, size_t column, const char *key, struct kap_json *j)
 {
     const bool more = s->n == 0 || kap_judged_sample(s, s->n - 1)->time_ns != s->last_ns;
@@ -232,7 +210,7 @@ static void write_column(const struct kap_judged_series *s, size_t column, const
     kap_json_array(j);
     for (size_t i = 0; i < s->n + more; i++) {
         const float *row = i < s->n ? kap_judged_row(s, i) : s->rows;
-        const double v = i == s->n && column == 0 ? s->last[0] : column < s->width ? as_written(row[column]) : NAN;
+        const double v = column < s->width ? as_written(row[column]) : NAN;
         if (isnan(v))
             kap_json_null(j);
         else
@@ -256,10 +234,19 @@ static const struct kap_judged_column *find_input(const struct kap_judged_rest *
     return found;
 }
 
+/* Whether the values of the node's output reach the alert unchanged. */
+static bool passes_unchanged(const struct kap_graph_node *node, const struct kap_graph_node *alert)
+{
+    const struct kap_graph_node *n = alert->nparents ? alert->parents[0] : NULL;
+    while (n && n != node && (n->type->run == &kap_tracking_run || n->type == &kap_node_where))
+        n = n->parents[0];
+    return n == node;
+}
+
 static void write_input(const struct moment *m, struct kap_json *j)
 {
     const struct kap_judged_column *c = find_input(m->r);
-    if (!c)
+    if (!c || (c->kind == KAP_WHY_FIELD && passes_unchanged(c->node, m->r->alert)))
         return;
     const size_t i = (size_t)(c - m->r->columns);
     kap_json_key(j, "came");
@@ -275,20 +262,43 @@ static void write_input(const struct moment *m, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-static void write_series(const struct moment *m, struct kap_json *j)
+/* Writes the name of the curve, and its values for the first n samples. */
+static void write_curve(const struct moment *m, const struct kap_measure *shown, size_t n, struct kap_json *j)
+{
+    const struct kap_sym *read = shown->condition ? find_field(m, shown->condition) : NULL;
+    const struct kap_expr field = { .kind = KAP_EXPR_REFERENCE,
+                                    .name = kap_sym_str(read ? read : m->r->columns[0].field) };
+    const struct kap_comparison curve = { .left = shown->comparison.e ? shown->comparison.left : &field };
+    struct moment sample = { .r = m->r, .s = m->s, .arena = m->arena };
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_comparison_write_name(&curve, &name);
+    kap_json_member_str(j, "field", kap_buf_str(&name));
+    kap_json_key(j, "values");
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++) {
+        double v;
+        load_sample(&sample, i);
+        if (kap_measure_evaluate_number(&sample.point, curve.left, &v))
+            kap_json_f64(j, v);
+        else
+            kap_json_null(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void write_series(const struct moment *m, const struct kap_measure *shown, struct kap_json *j)
 {
     const struct kap_judged_series *s = m->s;
     const bool more = s->n == 0 || kap_judged_sample(s, s->n - 1)->time_ns != s->last_ns;
     kap_json_key(j, "series");
     kap_json_object(j);
-    kap_json_member_str(j, "field", kap_sym_str(m->r->columns[0].field));
+    write_curve(m, shown, s->n + more, j);
     kap_json_member_time(j, "from", s->n ? kap_judged_sample(s, 0)->time_ns : s->last_ns);
     kap_json_key(j, "times");
     kap_json_array(j);
     for (size_t i = 0; i < s->n + more; i++)
         kap_json_i64(j, (i < s->n ? kap_judged_sample(s, i)->time_ns : s->last_ns) / KAP_MS);
     kap_json_array_end(j);
-    write_column(s, 0, "values", j);
     kap_json_key(j, "levels");
     kap_json_array(j);
     for (size_t i = 0; i < s->n + more; i++)
@@ -298,17 +308,29 @@ static void write_series(const struct moment *m, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-static void write_limits(const struct nearest *near, struct kap_json *j)
+static bool have_same_value(const struct kap_comparison *a, const struct kap_comparison *b)
+{
+    KAP_AUTO_BUF struct kap_buf first = { 0 }, second = { 0 };
+    if (!a->e || !b->e)
+        return false;
+    kap_comparison_write_name(a, &first);
+    kap_comparison_write_name(b, &second);
+    return kap_str_eq(kap_buf_str(&first), kap_buf_str(&second));
+}
+
+/* Only limits of the curve are written. */
+static void write_limits(const struct kap_measure *measures, const struct kap_measure *shown, struct kap_json *j)
 {
     kap_json_key(j, "limits");
     kap_json_array(j);
     for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL; l++) {
-        if (!near[l].e)
+        const struct kap_comparison *c = &measures[l].comparison;
+        if (!have_same_value(c, &shown->comparison))
             continue;
         kap_json_object(j);
         kap_json_member_str(j, "level", kap_str(kap_level_name((enum kap_level)l)));
-        write_op(j, near[l].op);
-        kap_json_member_f64(j, "value", near[l].limit);
+        write_op(j, c->op);
+        kap_json_member_f64(j, "value", c->limit);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -333,7 +355,7 @@ static double distance(const struct kap_judged_rest *r, const struct kap_judged_
     if (s->level != KAP_LEVEL_OK)
         return -(double)s->level;
     for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL && find_moment(&m, INT64_MAX); l++) {
-        const struct nearest n = r->levels[l] ? find_nearest(&m, kap_lambda_expr(r->levels[l])) : (struct nearest){ 0 };
+        const struct kap_comparison n = measure_level(&m, l).comparison;
         if (n.e)
             return n.missing;
     }
@@ -385,15 +407,19 @@ bool kap_judged_why(const struct kap_judged *j, const struct kap_why *q, struct 
                     struct kap_json *out)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct nearest near[KAP_JUDGED_LEVELS] = { 0 };
+    struct kap_measure measures[KAP_JUDGED_LEVELS] = { 0 };
     const struct kap_judged_rest *r = j->rest;
     struct moment m = { .r = r, .arena = arena, .s = r ? choose(r, q->event, arena) : NULL };
     if (!m.s)
         return false;
     kap_json_member_str(out, "event", kap_str(m.s->id));
     write_events(r, out);
-    write_series(&m, out);
-    if (!find_moment(&m, q->at_ns))
+    const bool has_sample = find_moment(&m, q->at_ns);
+    for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL; l++)
+        measures[l] = measure_level(&m, l);
+    const enum kap_level shown = choose_level(&m, measures);
+    write_series(&m, &measures[shown], out);
+    if (!has_sample)
         return true; /* there were no samples at that time */
     kap_json_member_time(out, "at", m.time_ns);
     kap_json_member_str(out, "level", kap_str(kap_level_name(m.level)));
@@ -401,14 +427,11 @@ bool kap_judged_why(const struct kap_judged *j, const struct kap_why *q, struct 
     add_values(&m, values);
     kap_json_key(out, "conditions");
     kap_json_array(out);
-    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--) {
-        if (!r->levels[l])
-            continue;
-        near[l] = find_nearest(&m, kap_lambda_expr(r->levels[l]));
-        write_condition(&m, (enum kap_level)l, &near[l], out);
-    }
+    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
+        if (r->levels[l])
+            write_condition(&m, (enum kap_level)l, out);
     kap_json_array_end(out);
-    write_limits(near, out);
-    write_sentence(&m, near, out);
+    write_limits(measures, &measures[shown], out);
+    write_sentence(shown, &measures[shown], out);
     return true;
 }

@@ -56,6 +56,7 @@ sources += files(
     'log.c',
     'max.c',
     'mean.c',
+    'measure.c',
     'median.c',
     'min.c',
     'minimize.c',

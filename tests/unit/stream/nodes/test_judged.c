@@ -16,6 +16,8 @@ struct node {
     struct kap_group group; /* only its address is used */
 };
 
+static const struct kap_graph_node alerts[] = { { .name = "alert2" }, { .name = "alert3" } };
+
 static void open_node(struct node *n, const char *warn, const char *crit)
 {
     const char *const texts[] = { NULL, NULL, warn, crit };
@@ -27,7 +29,7 @@ static void open_node(struct node *n, const char *warn, const char *crit)
         OK(kap_tick_lambda_parse(kap_str(texts[l]), &n->parsed[l], &err), &err);
         OK(kap_lambda_new(kap_tick_lambda_expr(n->parsed[l]), NULL, &n->levels[l], &err), &err);
     }
-    kap_judged_open(&n->judged, n->levels, KAP_STR(""), "");
+    kap_judged_open(&n->judged, n->levels, KAP_STR(""), &alerts[0]);
 }
 
 static void close_node(struct node *n)
@@ -79,8 +81,9 @@ TEST(reports_distance_of_conditions)
     expect(&n, 250, "sentence", "\"a was 96.5: CRITICAL needs more than 95\"");
     expect(&n, 1000, "sentence", "\"b was 1: WARNING needs at least 2\"");
     expect(&n, 250, "level", "\"CRITICAL\"");
-    expect(&n, 1000, "limits",
-           "[{\"level\":\"WARNING\",\"op\":\">=\",\"value\":2},{\"level\":\"CRITICAL\",\"op\":\">\",\"value\":95}]");
+    expect(&n, 1000, "limits", "[{\"level\":\"WARNING\",\"op\":\">=\",\"value\":2}]"); /* The curve is b. */
+    expect(&n, 250, "limits",
+           "[{\"level\":\"WARNING\",\"op\":\">\",\"value\":85},{\"level\":\"CRITICAL\",\"op\":\">\",\"value\":95}]");
     expect(&n, 50, "at", "(none)");
     close_node(&n);
 }
@@ -169,7 +172,7 @@ TEST(an_edit_keeps_the_samples)
     for (int edit = 0; edit < 2; edit++) {
         open_node(&n, edit ? "\"b\" > 9 OR \"a\" > 70.0" : "\"a\" > 85.0 AND \"b\" > 1", NULL);
         kap_judged_close(&n.judged);
-        kap_judged_open(&n.judged, n.levels, KAP_STR("disks"), edit ? "alert3" : "alert2");
+        kap_judged_open(&n.judged, n.levels, KAP_STR("disks"), &alerts[edit]);
         judge(&n, 100 + 200 * edit, 80 + edit, 5, KAP_LEVEL_OK);
         if (edit) {
             expect(&n, 150, "sentence", "\"a was 80: WARNING needs more than 70\"");

@@ -1,0 +1,173 @@
+/* Evaluates the parts of a condition to find the comparison that decides it. */
+#include "stream/nodes/measure.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "stream/nodes/state_tracking.h"
+
+#include <math.h>
+
+#define TIMER_MAX 1e18
+
+bool kap_measure_evaluate(const struct kap_lambda_env *point, const struct kap_expr *e, struct kap_value *ret)
+{
+    struct kap_lambda *l;
+    if (kap_lambda_borrow(e, NULL, &l, NULL) != KAP_OK)
+        return false;
+    const bool good = !kap_lambda_stateful(l) && kap_lambda_eval(l, NULL, point, ret, NULL) == KAP_OK;
+    kap_lambda_free(l);
+    return good;
+}
+
+bool kap_measure_evaluate_number(const struct kap_lambda_env *point, const struct kap_expr *e, double *ret)
+{
+    struct kap_value v;
+    if (!kap_measure_evaluate(point, e, &v) || (v.type != KAP_FLOAT && v.type != KAP_INT && v.type != KAP_DURATION))
+        return false;
+    *ret = v.type == KAP_FLOAT ? v.f : (double)v.i;
+    return isfinite(*ret);
+}
+
+/* --- comparisons --- */
+
+static bool reads_name(const struct kap_expr *e, const struct kap_str *name) /* NULL: any name but the time */
+{
+    if (!e || e->kind == KAP_EXPR_LITERAL)
+        return false;
+    if (e->kind == KAP_EXPR_REFERENCE)
+        return name ? kap_str_eq(e->name, *name) : !kap_str_is(e->name, "time");
+    for (size_t i = 0; i < e->nargs; i++)
+        if (reads_name(e->args[i], name))
+            return true;
+    return reads_name(e->left, name) || reads_name(e->right, name);
+}
+
+struct outcome {
+    struct kap_comparison comparison;
+    enum { EXCLUDED, UNKNOWN, SHORT, HOLDS } is; /* EXCLUDED: false at any value, as a condition for another host is */
+};
+
+static enum kap_op turn_operator(enum kap_op op)
+{
+    return op == KAP_OP_LT ? KAP_OP_GT : op == KAP_OP_LE ? KAP_OP_GE : op == KAP_OP_GT ? KAP_OP_LT : KAP_OP_LE;
+}
+
+static struct outcome judge_operand(const struct kap_lambda_env *point, const struct kap_expr *e)
+{
+    struct kap_value holds;
+    if (!kap_measure_evaluate(point, e, &holds) || holds.type != KAP_BOOL)
+        return (struct outcome){ .is = UNKNOWN };
+    const struct outcome without_limit = { .is = holds.b ? HOLDS : EXCLUDED };
+    if (e->kind != KAP_EXPR_BINARY || e->op < KAP_OP_LT || e->op > KAP_OP_GE || !reads_name(e, NULL))
+        return without_limit;
+    const bool turn = !reads_name(e->left, NULL);
+    struct kap_comparison c = { .e = e, .left = turn ? e->right : e->left, .op = turn ? turn_operator(e->op) : e->op };
+    if (!kap_measure_evaluate_number(point, c.left, &c.value) ||
+        !kap_measure_evaluate_number(point, turn ? e->left : e->right, &c.limit))
+        return without_limit;
+    c.missing = holds.b ? 0 : fabs(c.value - c.limit);
+    return (struct outcome){ c, holds.b ? HOLDS : SHORT };
+}
+
+static bool is_nearer(const struct outcome *a, const struct outcome *b)
+{
+    if (a->is != b->is)
+        return a->is > b->is;
+    return a->comparison.e && (!b->comparison.e || a->comparison.missing < b->comparison.missing);
+}
+
+/* For AND the operand that is farthest from being true decides, for OR the nearest one. */
+static struct outcome judge_condition(const struct kap_lambda_env *point, const struct kap_expr *e)
+{
+    if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_AND && e->op != KAP_OP_OR))
+        return judge_operand(point, e);
+    const struct outcome a = judge_condition(point, e->left), b = judge_condition(point, e->right);
+    if (e->op == KAP_OP_OR)
+        return is_nearer(&b, &a) ? b : a;
+    struct outcome both = !a.comparison.e || (b.comparison.e && is_nearer(&a, &b)) ? b : a;
+    both.is = a.is < b.is ? a.is : b.is;
+    return both;
+}
+
+struct kap_comparison kap_comparison_find(const struct kap_lambda_env *point, const struct kap_expr *condition)
+{
+    return judge_condition(point, condition).comparison;
+}
+
+/* --- timers --- */
+
+/* The nearest timer above the node whose field the expression reads. A join renames fields, so the search ends there. */
+static const struct kap_tracking_config *find_timer(const struct kap_graph_node *node, const struct kap_expr *e)
+{
+    while (node->nparents == 1) {
+        node = node->parents[0];
+        const struct kap_tracking_config *timer = node->type->run == &kap_tracking_run ? node->config : NULL;
+        if (timer && reads_name(e, &timer->as))
+            return timer;
+    }
+    return NULL;
+}
+
+const struct kap_expr *kap_measure_find_timed(const struct kap_graph_node *alert, struct kap_str field)
+{
+    const struct kap_expr reference = { .kind = KAP_EXPR_REFERENCE, .name = field };
+    const struct kap_tracking_config *timer = find_timer(alert, &reference);
+    return timer ? timer->expression : NULL;
+}
+
+struct kap_measure kap_measure_find(const struct kap_graph_node *alert, const struct kap_lambda_env *point,
+                                    const struct kap_expr *condition)
+{
+    const struct kap_comparison own = kap_comparison_find(point, condition);
+    const struct kap_tracking_config *timer = find_timer(alert, own.e ? own.left : condition);
+    if (!timer || own.op == KAP_OP_LT ||
+        own.op == KAP_OP_LE) /* An upper limit does not ask for the timer's condition. */
+        return (struct kap_measure){ condition, own };
+    struct kap_measure m = { timer->expression, kap_comparison_find(point, timer->expression) };
+    if (!own.e || own.left->kind != KAP_EXPR_REFERENCE || own.limit < 0)
+        return m;
+    if (timer->counts_points)
+        m.for_points = (int64_t)fmin(own.op == KAP_OP_GT ? floor(own.limit) + 1 : ceil(own.limit), TIMER_MAX);
+    else
+        m.for_ns = llround(fmin(own.limit * (double)timer->unit_ns, TIMER_MAX));
+    return m;
+}
+
+/* --- texts --- */
+
+void kap_comparison_write_name(const struct kap_comparison *c, struct kap_buf *out)
+{
+    if (c->left->kind == KAP_EXPR_REFERENCE)
+        kap_buf_add(out, c->left->name);
+    else
+        kap_expr_format(out, c->left);
+}
+
+void kap_measure_write_number(double value, double other, struct kap_buf *out)
+{
+    if (value != other && fabs(value - other) < fabs(value) * 1e-5)
+        kap_buf_addf(out, "%.15g", value);
+    else if (fabs(value) >= 1e5 && fabs(value) < 1e18)
+        kap_buf_addf(out, "%.0f", value);
+    else
+        kap_buf_addf(out, "%.6g", value);
+}
+
+void kap_comparison_write_limit(const struct kap_comparison *c, struct kap_buf *out)
+{
+    static const char *const words[] = {
+        [KAP_OP_LT] = "less than ", [KAP_OP_LE] = "at most ", [KAP_OP_GT] = "more than ", [KAP_OP_GE] = "at least "
+    };
+    kap_buf_adds(out, words[c->op]);
+    kap_measure_write_number(c->limit, c->value, out);
+}
+
+void kap_measure_write_timer(const struct kap_measure *m, struct kap_buf *out)
+{
+    if (m->for_points > 1)
+        kap_buf_addf(out, " for %lld points", (long long)m->for_points);
+    if (m->for_ns > 0) {
+        kap_buf_adds(out, " for ");
+        kap_duration_format_influx(out, m->for_ns);
+    }
+}
