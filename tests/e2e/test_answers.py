@@ -297,10 +297,12 @@ class Storm(unittest.TestCase):
         self.assertEqual((count('free'), count('taken') + count('ended')), (0, 30))
         write([30], 99)
         wait_for('the host that joins is acknowledged', lambda: count('taken') + count('ended') == 31)
-        self.assertEqual(pager.bodies, [page])
+        wait_for('the page is acknowledged', lambda: len(pager.bodies) > 1)
+        self.assertEqual([b['event_action'] for b in pager.bodies], ['trigger', 'acknowledge'])
         write(range(40), 1)
-        wait_for('the page is resolved', lambda: len(pager.bodies) > 1)
-        self.assertEqual([(b['event_action'], b['dedup_key']) for b in pager.bodies], [(what, page['dedup_key']) for what in ('trigger', 'resolve')])
+        wait_for('the page is resolved', lambda: len(pager.bodies) > 2)
+        self.assertEqual([(b['event_action'], b['dedup_key']) for b in pager.bodies],
+                         [(what, page['dedup_key']) for what in ('trigger', 'acknowledge', 'resolve')])
 
 
 class Login(unittest.TestCase):

@@ -47,13 +47,14 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     if (ev->level == KAP_LEVEL_INFO) /* which is no failure of the delivery */
         return kap_fail(err, KAP_ENOTFOUND, "AlertLevel 'info' is currently ignored by the PagerDuty service");
     const struct kap_links links = kap_alert_links(env, ev, arena);
+    const char *while_open = ev->nth == KAP_NTH_ACKNOWLEDGEMENT ? "acknowledge" : "trigger";
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "client", KAP_STR("kapacitor"));
     kap_json_member_str(j, "client_url", kap_or(links.page, env->api_url));
     kap_json_member_str(j, "description", kap_cut(ev->message, TEXT_CHARS, arena));
     kap_json_member_str(j, "details", kap_event_details(ev, arena));
-    kap_json_member_str(j, "event_type", ev->level == KAP_LEVEL_OK ? KAP_STR("resolve") : KAP_STR("trigger"));
+    kap_json_member_str(j, "event_type", kap_str(ev->level == KAP_LEVEL_OK ? "resolve" : while_open));
     kap_json_member_str(j, "incident_key", kap_cut_key(ev->id, 255, arena));
     kap_json_member_str(j, "service_key", kap_or(o->service_key, c->service_key));
     return kap_body_post(&body, arena, c->url, ret);
@@ -76,8 +77,9 @@ static const struct kap_handler_test tests[] = {
 const struct kap_handler_type kap_handler_pagerduty = {
     .kind = "pagerduty",
     .deliver = KAP_DELIVER_INCIDENT,
+    .acknowledges = true,
     .method = "pagerDuty",
-    .doc = "Triggers and resolves incidents of PagerDuty by the Events API, version 1.",
+    .doc = "Triggers, acknowledges and resolves incidents of PagerDuty by the Events API, version 1.",
     .signature = "()",
     .options_size = sizeof(struct options),
     .init = init,

@@ -7,7 +7,7 @@
 
 /* Format: https://developer.pagerduty.com/docs/events-api-v2-overview */
 
-enum { SUMMARY_CHARS = 1024, KEY_CHARS = 255, EVENT_BYTES = 512000 };
+enum { SUMMARY_CHARS = 1024, KEY_CHARS = 255, TEXT_BYTES = 10000, EVENT_BYTES = 512000 };
 
 struct link {
     struct kap_str href, text; /* templates; an empty text is the link itself */
@@ -148,6 +148,8 @@ static void write_payload(struct kap_json *j, const struct kap_event *ev, struct
     kap_json_object(j);
     kap_json_key(j, "result");
     kap_json_raw(j, data);
+    if (ev->group_data && ev->details.n) /* the `text` of the handler */
+        kap_json_member_str(j, "text", kap_cut_bytes(ev->details, TEXT_BYTES, arena));
     kap_json_object_end(j);
     kap_json_object_end(j);
 }
@@ -164,9 +166,9 @@ static enum kap_status build_with(const void *options, const struct kap_handler_
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "routing_key", kap_or(o->routing_key, c->routing_key));
-    if (resolve) {
+    if (resolve || ev->nth == KAP_NTH_ACKNOWLEDGEMENT) {
         kap_json_member_str(j, "dedup_key", key);
-        kap_json_member_str(j, "event_action", KAP_STR("resolve"));
+        kap_json_member_str(j, "event_action", kap_str(resolve ? "resolve" : "acknowledge"));
     } else {
         kap_json_member_str(j, "event_action", KAP_STR("trigger"));
         kap_json_member_str(j, "dedup_key", key);
@@ -208,8 +210,9 @@ static const struct kap_handler_test tests[] = {
 const struct kap_handler_type kap_handler_pagerduty2 = {
     .kind = "pagerduty2",
     .deliver = KAP_DELIVER_INCIDENT,
+    .acknowledges = true,
     .method = "pagerDuty2",
-    .doc = "Triggers and resolves incidents of PagerDuty by the Events API, version 2.",
+    .doc = "Triggers, acknowledges and resolves incidents of PagerDuty by the Events API, version 2.",
     .signature = "()",
     .options_size = sizeof(struct options),
     .init = init,

@@ -53,6 +53,7 @@ static void encode_receipt(const struct kap_alert_receipt *c, struct kap_buf *ou
     for (size_t i = 0; i < KAP_COUNT(flags); i++)
         add_bits(&b, flags[i], 1);
     add_bits(&b, c->doubtful, 4); /* Earlier releases write 0, and ignore these bits. */
+    add_bits(&b, c->is_acknowledged, 1);
     add_sym(out, c->handler);
     kap_add_le64(out, c->destination.address);
     add_sym(out, c->destination.options);
@@ -79,6 +80,7 @@ static void decode_receipt(struct kap_occurrence *o, struct kap_reader *r)
     c->is_late = take_bits(&v, 1);
     c->is_former = take_bits(&v, 1);
     c->doubtful = take_bits(&v, 4) & 0xf;
+    c->is_acknowledged = take_bits(&v, 1);
     c->queued_ns = get_wall_time(r);
     v = kap_get_le64(r, "number");
     c->delivery = (uint32_t)(v >> 32);

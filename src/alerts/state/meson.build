@@ -1,4 +1,5 @@
 sources += files(
+    'acknowledgements.c',
     'cells.c',
     'changes.c',
     'commands.c',

@@ -47,6 +47,7 @@ struct kap_alert_receipt {
     bool is_unsure : 1;              /* it may have another level than this one */
     bool is_late : 1;                /* the latest notification was not that of a new event */
     bool is_former : 1;              /* and went to a destination that the handler no longer has */
+    bool is_acknowledged : 1;        /* it was sent the acknowledgement of this level */
     unsigned doubtful : 4;           /* bits of further levels that may have arrived since the last success */
 };
 
@@ -98,6 +99,7 @@ struct kap_occurrence {
 
     /* These belong to this member's table. */
     uint32_t held_storm;     /* its hash in the index of holders; 0: it is not there */
+    bool is_storm_answered;  /* the incident of that storm is acknowledged */
     struct kap_topic *topic; /* NULL: it is in no table */
     struct kap_state *state;
     uint64_t alert;                                 /* its hash in the index by task and event ID */

@@ -183,6 +183,7 @@ uint32_t kap_notification_tag(int64_t time_ns, enum kap_level level, uint32_t nt
 
 static void note_level(struct kap_alert_receipt *r, enum kap_level level, const struct kap_occurrence *o)
 {
+    r->is_acknowledged &= r->level == level;
     r->level = level;
     r->is_behind = r->is_unsure = false;
     r->is_open &= o->level != KAP_LEVEL_OK;
@@ -399,6 +400,11 @@ static struct kap_destination present_destination(struct kap_review *v, const st
     return h->varies && is_pinned(h) ? destination_of(v->ts, h, kap_review_shown(v)) : h->destination;
 }
 
+bool kap_owed_has_destination(struct kap_review *v, const struct kap_handler *h, const struct kap_alert_receipt *r)
+{
+    return present_destination(v, h).address == r->destination.address;
+}
+
 struct kap_alert_receipt *kap_owed_receipt(struct kap_review *v, const struct kap_handler *h)
 {
     return receipt_of(v->o, h, present_destination(v, h), !kap_is_contact(h->id));
@@ -419,7 +425,8 @@ void kap_owed_send(struct kap_review *v, struct kap_alert_receipt *r, struct kap
     struct kap_event *from = event_for(v, r->destination.options != NULL), *ev = kap_event_derive(from, from->topic);
     ev->previous = ev->before = previous;
     /* A repetition gets an Idempotency-Key of its own. A first notification has the same one on both sides of a partition. */
-    ev->nth = r->is_open && r->level == ev->level ? (uint32_t)(v->now_ns / KAP_MS) : from->nth;
+    ev->nth = r->is_open && r->level == ev->level ? (uint32_t)(v->now_ns / KAP_MS % KAP_NTH_ACKNOWLEDGEMENT)
+                                                  : from->nth;
     note_sent(r, h, v->o, ev, v->now_ns);
     r->is_late = true;
     struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_name_of(v->o));
@@ -459,7 +466,7 @@ static void review_end(struct kap_review *v, struct kap_alert_receipt *r)
                                                : kap_topic_handler(v->o->topic, r->handler);
     if (h && r->destination.address == 0)
         r->destination = present_destination(v, h);
-    const bool is_present = h && present_destination(v, h).address == r->destination.address;
+    const bool is_present = h && kap_owed_has_destination(v, h, r);
     if (!kap_owed_is_refused(r, is_present ? h : NULL) && !(is_present && kap_storm_keeps_page(v, r, h))) {
         struct kap_event ev = kap_event_borrow(kap_review_shown(v));
         ev.previous = ev.before = r->level;

@@ -213,6 +213,7 @@ static void review(struct kap_review *v)
     kap_owed_review(v);
     kap_escalation_review(v);
     kap_storm_review(v, v->effects->n > 0);
+    kap_acknowledgement_review(v);
     log_decisions(v);
     kap_tasks_review(v);
     kap_row_wake(v->ts, v->o, KAP_MAX(v->wake_ns, v->now_ns + 1));
@@ -277,7 +278,7 @@ static bool waits_for_holds(const struct kap_occurrence *o)
             return true;
     const struct kap_handler *h;
     for (size_t i = 0; o->level != KAP_LEVEL_OK && (h = kap_topic_handler_at(o->topic, i)); i++)
-        if (h->rules.repeat_ns)
+        if (h->rules.repeat_ns || kap_handler_takes_acknowledgements(h))
             return true;
     return o->nescalations || o->state->sent != o->state->level;
 }

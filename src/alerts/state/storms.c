@@ -69,6 +69,7 @@ void kap_storm_index(struct kap_topics *ts, struct kap_occurrence *o, uint32_t k
     if (o->held_storm)
         kap_table_remove(&ts->table.holders, o->held_storm, o);
     o->held_storm = key;
+    o->is_storm_answered = false;
     if (key)
         kap_table_add(&ts->table.holders, key, o);
 }

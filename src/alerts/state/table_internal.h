@@ -127,10 +127,15 @@ void kap_owed_review(struct kap_review *v);
 void kap_owed_assume(struct kap_review *v);
 /* For contacts as well. */
 struct kap_alert_receipt *kap_owed_receipt(struct kap_review *v, const struct kap_handler *h);
+bool kap_owed_has_destination(struct kap_review *v, const struct kap_handler *h, const struct kap_alert_receipt *r);
 bool kap_owed_matches(struct kap_review *v, struct kap_handler *h, enum kap_level previous);
 bool kap_owed_is_refused(const struct kap_alert_receipt *r, const struct kap_handler *h);
 void kap_owed_send(struct kap_review *v, struct kap_alert_receipt *r, struct kap_handler *h, enum kap_level previous);
 bool kap_owed_is_on(struct kap_review *v, const struct kap_handler *h);
+
+/* acknowledgements.c */
+bool kap_handler_takes_acknowledgements(const struct kap_handler *h);
+void kap_acknowledgement_review(struct kap_review *v); /* after kap_escalation_review() */
 
 /* escalation.c */
 void kap_escalation_review(struct kap_review *v);

@@ -55,7 +55,8 @@ struct kap_link_env {
     bool (*token)(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret);
 };
 
-struct kap_topics; /* alerts/state/topics.h */
+struct kap_topics;     /* alerts/state/topics.h */
+struct kap_rule_facts; /* alerts/notify/report.h */
 
 struct kap_handler_env { /* what a handler may use beside its options */
     /* Its section's structs, an array of config_size elements; for build() and send() the one that is meant and enabled. */
@@ -69,6 +70,8 @@ struct kap_handler_env { /* what a handler may use beside its options */
     struct kap_topics *topics; /* that has the handler; NULL: it is being tested */
     void *ctx;                 /* of the dispatcher, for publish, aggregate and links */
     void (*publish)(void *ctx, struct kap_str topic, struct kap_event *ev);
+    /* Reads the script of the event's task. Call it without a lock. NULL: there are no tasks. */
+    void (*find_rule_facts)(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret);
     /* send() asks when it has reached the endpoint, right before the event leaves, and now and then while it waits to be taken. False:
      * other members may deliver it, and it must not arrive from here: KAP_RETRY. NULL: it may always. */
     bool (*may_leave)(void *attempt);
@@ -122,6 +125,9 @@ enum kap_deliver {
     KAP_DELIVER_INCIDENT, /* the same, but nothing of alerts that began and ended: services with an incident for each event ID */
 };
 
+/* The kap_event.nth of a notification which says that the alert is acknowledged. A member of release 0.3.0 sends it as a repetition. */
+#define KAP_NTH_ACKNOWLEDGEMENT UINT32_MAX
+
 struct kap_handler_type {
     const char *kind;   /* handler-file kind and config section: "slack" */
     const char *method; /* TICKscript method: "slack"; NULL: topic handler only */
@@ -158,6 +164,7 @@ struct kap_handler_type {
     const struct kap_handler_test *tests; /* ends with an empty one; NULL: the service has no test */
     enum kap_deliver deliver;             /* KAP_DELIVER_BY_KIND: all */
     bool alert_per_level;  /* At its service each task and level of an event ID is an alert of its own. */
+    bool acknowledges;     /* It is sent events with KAP_NTH_ACKNOWLEDGEMENT. */
     bool uses_host;        /* runs programs or writes files: who defines it needs the right to that */
     bool url_gets_secrets; /* The option `url` gets the secrets of the section, unless options replace them. */
     bool config_many;      /* [[section]] */

@@ -105,6 +105,13 @@ static const struct kap_prop endpoint_props[] = {
     { .kind = KAP_PROP_END },
 };
 
+/* A pager that is sent acknowledgements. */
+static const struct kap_handler_type duty_type = { .kind = "duty",
+                                                   .options_size = sizeof(struct endpoint),
+                                                   .props = endpoint_props,
+                                                   .deliver = KAP_DELIVER_INCIDENT,
+                                                   .acknowledges = true };
+
 #define ENDPOINT_TYPE(...) \
     (&(const struct kap_handler_type){ .options_size = sizeof(struct endpoint), .props = endpoint_props, __VA_ARGS__ })
 static const struct kap_handler_type *const endpoint_types[] = {
@@ -112,6 +119,7 @@ static const struct kap_handler_type *const endpoint_types[] = {
     ENDPOINT_TYPE(.kind = "pager", .deliver = KAP_DELIVER_INCIDENT),
     ENDPOINT_TYPE(.kind = "log"),
     ENDPOINT_TYPE(.kind = "oncall", .deliver = KAP_DELIVER_NEWEST, .escalates = true),
+    &duty_type,
     NULL,
 };
 
@@ -225,7 +233,8 @@ static inline void enqueue(struct world *w, const struct kap_event *ev, struct k
     kap_handler_unref(h);
     KAP_GROW(w->outbox, w->outbox_cap, w->npending + 1);
     w->outbox[w->npending++] = w->last;
-    kap_buf_addf(&w->sent, "%s%s:%s", w->sent.n ? " " : "", w->last.url->s, kap_level_name(ev->level));
+    kap_buf_addf(&w->sent, "%s%s:%s", w->sent.n ? " " : "", w->last.url->s,
+                 ev->nth == KAP_NTH_ACKNOWLEDGEMENT ? "acknowledged" : kap_level_name(ev->level));
     kap_buf_reset(&w->message);
     kap_buf_add(&w->message, ev->message);
     if (w->on_queued)

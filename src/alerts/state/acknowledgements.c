@@ -1,0 +1,118 @@
+/* Passes the acknowledgement of a row on to services that escalate by themselves, such as PagerDuty.
+ *
+ * It is a notification of the row's event with KAP_NTH_ACKNOWLEDGEMENT, so the log delivers it once, with retries, and before the
+ * end. The receipt notes only that it was queued: a service that refuses it is still owed the end. */
+#include "alerts/state/table_internal.h"
+
+#include "alerts/notify/destination.h"
+#include "base/duration.h"
+
+#define POLL_NS (2 * KAP_S) /* Neither a delivery that succeeds nor a change of another row wakes this one. */
+
+/* With `deliver: newest`, the acknowledgement could be combined with other alerts. The incident of a group has other alerts too. */
+bool kap_handler_takes_acknowledgements(const struct kap_handler *h)
+{
+    return h->type->acknowledges && !h->disabled && h->rules.deliver != KAP_DELIVER_NEWEST &&
+           !kap_handler_has_groups(h);
+}
+
+struct answer {
+    int64_t time_ns;
+    bool covers_incident;
+};
+
+/* A hand-over does not answer the page that it causes. */
+static void note_answer(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    *(struct answer *)ctx = (struct answer){ a->notifies ? 0 : s->created_ns, a->covers_incident };
+}
+
+/* A person who begins a shift, or to whom the alert is handed over, is paged although it is acknowledged. That page has to ring. */
+static bool is_page_answered(const struct kap_occurrence *o, const struct kap_alert_receipt *r, int64_t answered_ns)
+{
+    for (size_t i = 0; i < o->nescalations; i++)
+        if (r->queued_ns < o->escalations[i].acknowledged_ns)
+            return true;
+    return r->queued_ns < answered_ns;
+}
+
+struct sharing {
+    bool has_unanswered, is_acknowledged;
+};
+
+/* The service has one incident for an event ID, whichever rows and handlers report it. */
+static struct sharing find_sharing(const struct kap_review *v, uint64_t address)
+{
+    const struct kap_str id = kap_state_id(v->o->state);
+    const struct kap_occurrence *o;
+    struct sharing ret = { 0 };
+    struct answer answer;
+    for (size_t at = 0; (o = kap_table_match(&v->ts->table.pinned, kap_str_hash(id), &at));)
+        for (size_t i = 0; i < o->nreceipts && o->level != KAP_LEVEL_OK; i++) {
+            const struct kap_alert_receipt *r = &o->receipts[i];
+            if (!r->is_open || r->destination.address != address || !kap_str_eq(kap_state_id(o->state), id))
+                continue;
+            ret.is_acknowledged |= r->is_acknowledged;
+            ret.has_unanswered |= !kap_owed_acknowledgement(v->ts, o, v->now_ns, note_answer, &answer);
+        }
+    return ret;
+}
+
+/* It waits for the problem to arrive, as it would replace a notification that fails. */
+static void send_acknowledgement(struct kap_review *v, struct kap_alert_receipt *r)
+{
+    const struct sharing others = find_sharing(v, r->destination.address);
+    if (kap_alert_receipt_is_pending(r) || others.has_unanswered) {
+        kap_review_again(v, v->now_ns + POLL_NS);
+        return;
+    }
+    if (r->confirmed == KAP_LEVEL_OK)
+        return;
+    r->is_acknowledged = true;
+    if (others.is_acknowledged)
+        return;
+    struct kap_event *shown = kap_review_shown(v), *ev = kap_event_derive(shown, shown->topic);
+    ev->level = ev->previous = ev->before = r->confirmed;
+    ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
+    struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_name_of(v->o));
+    e->ev = ev;
+    e->handler = kap_sym_str(r->handler);
+}
+
+static void review_receipt(struct kap_review *v, struct kap_alert_receipt *r, int64_t answered_ns)
+{
+    const struct kap_str id = kap_sym_str(r->handler);
+    const bool is_contact = kap_is_contact(id);
+    struct kap_handler *h = is_contact ? kap_topics_contact(v->ts, id) : kap_topic_handler(v->o->topic, r->handler);
+    if (h && kap_handler_takes_acknowledgements(h) && (!is_contact || is_page_answered(v->o, r, answered_ns)) &&
+        kap_owed_has_destination(v, h, r))
+        send_acknowledgement(v, r);
+    if (is_contact)
+        kap_handler_unref(h);
+}
+
+/* The row that holds the page of a storm may have ended, and so cannot be acknowledged. It is reviewed while the storm lasts. */
+static void answer_storm(const struct kap_review *v)
+{
+    struct kap_occurrence *holder;
+    for (size_t at = 0; (holder = kap_table_match(&v->ts->table.holders, v->storm.key, &at));)
+        holder->is_storm_answered |= holder->storm == v->storm.key && holder->level == KAP_LEVEL_OK;
+}
+
+void kap_acknowledgement_review(struct kap_review *v)
+{
+    struct kap_occurrence *o = v->o;
+    struct answer answer = { .time_ns = v->now_ns };
+    const bool is_open = o->level != KAP_LEVEL_OK;
+    o->is_storm_answered &= !is_open;
+    const bool is_acknowledged = is_open ? kap_owed_acknowledgement(v->ts, o, v->now_ns, note_answer, &answer)
+                                         : o->is_storm_answered;
+    if (answer.covers_incident && v->storm.key)
+        answer_storm(v);
+    for (size_t i = 0; i < o->nreceipts; i++) {
+        struct kap_alert_receipt *r = &o->receipts[i];
+        r->is_acknowledged &= is_acknowledged || !is_open;
+        if (is_acknowledged && r->is_open && !r->is_acknowledged)
+            review_receipt(v, r, answer.time_ns);
+    }
+}
