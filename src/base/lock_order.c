@@ -27,6 +27,7 @@ static const char *const order[] = {
     "alerts/alerts_changes:stored",
     "definitions/silences:change",
     "alerts/alerts_links:links",
+    "alerts/alerts_links:scripts",
     "tasks/fill",
     "tasks/task:queue",
     "tasks/start",

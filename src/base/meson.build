@@ -21,6 +21,7 @@ sources += files(
     'gotime.c',
     'gzip.c',
     'heap.c',
+    'html.c',
     'http.c',
     'json.c',
     'json_read.c',

@@ -515,6 +515,7 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_watch_signals(d); /* who sees the server answer may send one; the loop takes it when all is there */
     KAP_TRY(open_http(d, err));
     kap_alerts_recall(d->alerts, d->tasks);
+    kap_alerts_set_scripts(d->alerts, d->tasks);
     if (!kap_is_shadow())
         keep_mails(d);
     kap_daemon_begin(d, KAP_PART_LOCATOR);

@@ -29,6 +29,7 @@ static void stop_http(struct kap_daemon *d)
 static void stop_tasks(struct kap_daemon *d)
 {
     kap_daemon_stop_step(d, "starts of tasks and batch queries");
+    kap_alerts_set_scripts(d->alerts, NULL);
     d->is_stuck = !kap_tasks_free(d->tasks);
     if (d->is_stuck)
         kap_engine_abandon_opening(d->engine);

@@ -14,6 +14,7 @@ sources += files(
     'postponing.c',
     'record.c',
     'restart.c',
+    'rule_facts.c',
     'run.c',
     'script.c',
     'start.c',

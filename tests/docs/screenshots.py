@@ -1,16 +1,20 @@
 #!/usr/bin/env python3
-"""Takes the manual's screenshots of the console, in Chromium, from three members with two hours of example data.
+"""Takes the manual's screenshots of the console, in Chromium, from three members with two hours of example data,
+and those of two mails at the width of a phone.
 
 usage: screenshots.py BUILD FOLDER
 """
+import html
 import math
 import pathlib
 import sys
 import time
+import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'e2e'))
 from browser import Browser  # noqa: E402
 from cluster import Cluster, Sink, wait_for  # noqa: E402
+from mailbox_server import Mailbox  # noqa: E402
 
 RULE = '''dbrp "telegraf"."autogen"
 
@@ -36,6 +40,11 @@ FILES = {'people/ann.yaml': 'contacts: [{kind: post, options: {url: "URL"}}]',
          **{f'handlers/{topic}-page.yaml': f'{{topic: {topic}, id: page, kind: oncall, match: level() == CRITICAL, options: {{schedule: ops}}}}'
             for topic in RULES},
          **{f'tasks/{name}.tick': RULE.format(measurement=name, field=field, what=what) for name, (field, what) in RULES.items()}}
+MAIL_RULE = '''dbrp "telegraf"."autogen"
+stream|from().measurement('disk').groupBy('host')|default().tag('runbook_url', 'https://wiki.example.org/disk')
+    |stateDuration(lambda: "used_percent" > 95).unit(1m)
+    |alert().id('{{ .TaskName }}:{{ .Tags.host }}').crit(lambda: "state_duration" >= 5).email('ops@example.org')
+'''
 
 
 def value(measurement, host, minutes_ago):
@@ -69,11 +78,30 @@ def fill(cluster, sink):
     first.client('kapacitor', 'alerts', 'ack', '-by', 'ann', '-note', 'new disk is on its way', 'disk/db-07')
 
 
+def picture_mails(build, browser, file):
+    with Mailbox() as mailbox, Cluster(build, ('server',), mailbox.config) as cluster:
+        member, = cluster.members
+        member.config.write_text(member.config.read_text().replace('[http]', f'[http]\nconsole-url = "{member.url}"'))
+        cluster.start()
+        member.post('/tasks', {'id': 'disk', 'status': 'enabled', 'script': MAIL_RULE})
+        wait_for('the task runs', member.running)
+        now, page = int(time.time()), '<body style="margin:0;padding:12px;display:flex;gap:12px;background:#e1e4e8">'
+        for state, used, minutes_ago in ('CRITICAL', 97.2, (30, 25)), ('Resolved', 71.4, (0,)):
+            for ago in minutes_ago:
+                member.write(f'disk,host=db-07,path=/var,site=fra used_percent={used} {now - 60 * ago}', 'telegraf', 'autogen', 's')
+            _, body = mailbox.read(f'{state}: disk:db-07, used_percent is {used}')
+            page += f'<iframe width="360" height="520" style="border:0;background:white" srcdoc="{html.escape(body)}"></iframe>'
+    browser.screen(756, 544, False)
+    browser.open('data:text/html;charset=utf-8,' + urllib.parse.quote(page))
+    browser.shot(str(file))
+
+
 def main():
     build, folder = sys.argv[1], pathlib.Path(sys.argv[2]).resolve()
     folder.mkdir(exist_ok=True)
     sink, browser = Sink(), Browser()
     try:
+        picture_mails(build, browser, folder / 'mail.png')
         with Cluster(build) as cluster:
             fill(cluster.start().join(), sink)
             for name, path, height, text in (('alerts', '/', 520, 'web-07'), ('why', '/tasks/disk?why=db-07', 700, 'used_percent'),

@@ -283,8 +283,8 @@ class Global(Alerts):
         wait_for('the task runs', lambda: self.member.get('/tasks/plain')['executing'])
         self.write('m', 'a', 20, 21, 22, 1, 2, 20)  # The last point is the marker.
         wait_for('three changes', lambda: len(self.slack.deliveries) >= 3)
-        texts = [d.event['attachments'][0]['text'] for d in self.slack.deliveries]
-        self.assertEqual(texts, ['plain is CRITICAL', 'plain is OK', 'plain is CRITICAL'])
+        texts = [d.event['attachments'][0]['text'].split('\n')[0] for d in self.slack.deliveries]
+        self.assertEqual(texts, ['CRITICAL: plain, v is 20', 'Resolved: plain, v is 1', 'CRITICAL: plain, v is 20'])
 
 
 class Endpoints(Alerts):

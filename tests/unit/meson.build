@@ -5,6 +5,7 @@ unit_tests = {
         'answers',
         'internal',
         'links',
+        'reports',
         'secrets',
         'services',
         'sinks',
@@ -26,6 +27,7 @@ unit_tests = {
         'time_window',
     ],
     'alerts/state': [
+        'acknowledgements',
         'commands',
         'escalation',
         'event',

@@ -1,6 +1,7 @@
 #include "alerts/handlers/chat.h"
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "base/json_member.h"
 
 #define OPTION(k, member, tick, opt, text) KAP_PROP_AT(k, struct kap_chat_options, member, tick, opt, text)
@@ -71,7 +72,8 @@ enum kap_status kap_chat_build(const struct kap_chat *chat, const void *options,
     add(j, "channel", kap_or(o->channel, c->channel));
     add(j, chat->username, kap_or(o->username, c->username));
     add(j, icon.n && icon.p[0] == ':' ? chat->emoji : chat->picture, icon);
-    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
+    const struct kap_str message =
+        kap_chat_text_make(env, ev, KAP_STYLE_MARKDOWN, marks, chat->text_chars, arena).whole;
     kap_json_member_str(j, "text", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, chat->text_chars, arena));
     KAP_TRY(kap_body_post(&body, arena, url, ret));
     ret->skip_verify = c->insecure_skip_verify;

@@ -2,6 +2,7 @@
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
 /* Limits: https://javacord.org/wiki/basic-tutorials/embeds.html */
@@ -73,7 +74,7 @@ static void write_embed(struct kap_json *j, const struct kap_handler_env *env, s
                         const struct kap_event *ev, bool all, struct kap_arena *arena)
 {
     const struct config *c = env->config;
-    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
+    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_MARKDOWN, marks, TEXT_CHARS, arena).whole;
     kap_json_object(j);
     kap_json_member_i64(j, "color", color_of(ev->level));
     write_member(j, "title", kap_cut(kap_event_text(ev, title, marks, arena), TITLE_CHARS, arena), all);

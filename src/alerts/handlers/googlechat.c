@@ -1,6 +1,7 @@
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
 /* https://developers.google.com/workspace/chat/limits */
@@ -51,7 +52,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
         return kap_fail(err, KAP_EINVAL, "googleChat: no url is given");
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
+    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_GOOGLE, marks, TEXT_CHARS, arena).whole;
     kap_json_member_str(j, "text", kap_with_links(env, ev, message, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
     kap_json_key(j, "thread");
     kap_json_object(j);

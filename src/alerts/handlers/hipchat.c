@@ -1,6 +1,7 @@
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 #include "base/percent.h"
 
@@ -58,7 +59,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "color", kap_str(colors[ev->level]));
     kap_json_member_str(j, "from", KAP_STR("kapacitor"));
-    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
+    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_HTML, marks, SIZE_MAX, arena).whole;
     kap_json_member_str(j, "message", kap_with_links(env, ev, message, KAP_LINKS_HTML, SIZE_MAX, arena));
     kap_json_member_bool(j, "notify", true);
     return kap_body_post(&body, arena, kap_arena_str(arena, kap_buf_str(&url)), ret);

@@ -1,28 +1,18 @@
 #include "alerts/handlers/links.h"
 
+#include "base/html.h"
 #include "base/mem.h"
 #include "alerts/handlers/limits.h"
 #include "alerts/handlers/markup.h"
 
-/* URLs are escaped, but for what the configuration says. */
-static void add_attribute(struct kap_buf *out, struct kap_str url)
-{
-    for (size_t i = 0; i < url.n; i++)
-        switch (url.p[i]) {
-        case '&': kap_buf_adds(out, "&amp;"); break;
-        case '"': kap_buf_adds(out, "&quot;"); break;
-        default: kap_buf_addc(out, url.p[i]);
-        }
-}
-
-static void add_link(struct kap_buf *out, const struct kap_link *l, enum kap_link_markup markup)
+void kap_link_write(struct kap_buf *out, const struct kap_link *l, enum kap_link_markup markup)
 {
     switch (markup) {
     case KAP_LINKS_MARKDOWN: kap_buf_addf(out, "[%.*s](%.*s)", KAP_STR_ARG(l->text), KAP_STR_ARG(l->url)); return;
     case KAP_LINKS_ANGLES: kap_buf_addf(out, "<%.*s|%.*s>", KAP_STR_ARG(l->url), KAP_STR_ARG(l->text)); return;
     case KAP_LINKS_HTML:
         kap_buf_adds(out, "<a href=\"");
-        add_attribute(out, l->url);
+        kap_html_text(out, l->url);
         kap_buf_addf(out, "\">%.*s</a>", KAP_STR_ARG(l->text));
         return;
     case KAP_LINKS_PLAIN: kap_buf_addf(out, "%.*s: %.*s", KAP_STR_ARG(l->text), KAP_STR_ARG(l->url)); return;
@@ -37,7 +27,7 @@ struct kap_str kap_links_line(const struct kap_handler_env *env, const struct ka
     const char *before = markup == KAP_LINKS_HTML ? "<br>\n" : "\n";
     for (size_t i = 0; i < links.n; i++) {
         kap_buf_adds(&line, i == 0 || markup == KAP_LINKS_PLAIN ? before : " \xc2\xb7 ");
-        add_link(&line, &links.all[i], markup);
+        kap_link_write(&line, &links.all[i], markup);
     }
     return kap_arena_str(arena, kap_buf_str(&line));
 }

@@ -12,6 +12,7 @@ enum kap_link_markup {
     KAP_LINKS_PLAIN, /* text: url, a line for each */
 };
 
+void kap_link_write(struct kap_buf *out, const struct kap_link *l, enum kap_link_markup markup);
 /* A line for all of them, after a line break; "": there are none. */
 struct kap_str kap_links_line(const struct kap_handler_env *env, const struct kap_event *ev,
                               enum kap_link_markup markup, struct kap_arena *arena);

@@ -1,6 +1,7 @@
 #include "alerts/handlers/mail.h"
 
 #include "base/gotime.h"
+#include "base/html.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "alerts/handlers/limits.h"
@@ -298,13 +299,7 @@ static struct kap_str with_message(struct kap_str message, struct kap_str html, 
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_adds(&b, "<pre>");
-    for (size_t i = 0; i < message.n; i++) {
-        const char c = message.p[i];
-        if (c == '&' || c == '<' || c == '>')
-            kap_buf_adds(&b, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
-        else
-            kap_buf_addc(&b, c);
-    }
+    kap_html_text(&b, message);
     kap_buf_adds(&b, "</pre>\n");
     kap_buf_add(&b, html);
     return kap_arena_str(arena, kap_buf_str(&b));
@@ -330,7 +325,7 @@ void kap_mail_write(struct kap_buf *out, const struct kap_mail *m, const struct 
     const char *boundary = kap_arena_printf(arena, "=_%016llx%016llx", id, to);
     const struct kap_str message = one_line(ev->message, arena), subject = kap_cut(message, SUBJECT_CHARS, arena);
     struct kap_str html = kap_event_details(ev, arena), from = m->from;
-    if (subject.p != message.p)
+    if (subject.p != message.p && m->plain.n == 0)
         html = with_message(ev->message, html, arena);
     kap_time_format(&date, m->sent_ns, KAP_STR("Mon, 02 Jan 2006 15:04:05 +0000"));
     mailboxes(out, "From", (struct kap_strings){ &from, 1 });
@@ -339,7 +334,9 @@ void kap_mail_write(struct kap_buf *out, const struct kap_mail *m, const struct 
     header(out, "Date", kap_buf_str(&date));
     kap_buf_addf(out, "Message-ID: <%016llx.%016llx@kapacitor>\r\nMIME-Version: 1.0\r\n", id, to);
     kap_buf_addf(out, "Content-Type: multipart/alternative; boundary=\"%s\"\r\n\r\n", boundary);
-    kap_mail_plain(&plain, html);
+    kap_buf_add(&plain, m->plain);
+    if (m->plain.n == 0)
+        kap_mail_plain(&plain, html);
     kap_buf_add(&plain, m->plain_links);
     part(out, boundary, "plain", kap_buf_str(&plain));
     part(out, boundary, "html", with_links(html, m->links, arena));

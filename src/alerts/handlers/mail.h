@@ -11,6 +11,7 @@ struct kap_mail {
     struct kap_strings to; /* "Name <address>" or an address */
     int64_t sent_ns;
     struct kap_str links, plain_links; /* for the end of both parts: HTML, and text */
+    struct kap_str plain;              /* the text part; empty: it is derived from the HTML */
 };
 
 /* Headers, a text part and an HTML part of the event's details. */

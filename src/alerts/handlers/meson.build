@@ -33,6 +33,8 @@ sources += files(
     'post.c',
     'publish.c',
     'pushover.c',
+    'report_mail.c',
+    'report_text.c',
     'rocketchat.c',
     'sensu.c',
     'servicenow.c',

@@ -1,5 +1,6 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 #include "base/text.h"
 #include "base/url.h"
@@ -22,7 +23,8 @@ struct config {
 
 static const struct kap_prop props[] = {
     KAP_SENSITIVE_OPTION(topic, "topic", "topic", "Topic to publish to. Default: that of the configuration."),
-    KAP_OPTION(STRING, title, "title", "title", "Title of the notification. Default: the event ID."),
+    KAP_OPTION(STRING, title, "title", "title",
+               "Title of the notification. Default: the first line of a default text, else the event ID."),
     KAP_OPTION(STRING, click, "click", "click",
                "URL that is opened when the notification is tapped. Default: the alert on the web page."),
     KAP_OPTION(STRINGS, tags, "tags", "tags", "Tags and emoji codes. Default: one for the level."),
@@ -155,8 +157,11 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     const struct options *o = options;
     const struct config *c = env->config;
     struct kap_str by_level = kap_str(emoji[ev->level]);
+    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, NULL, TEXT_BYTES, arena);
+    const bool is_split = text.is_report && o->title.n == 0 && text.title.n <= TITLE_CHARS;
+    const struct kap_str title = is_split ? text.title : kap_or(o->title, kap_or(env->links.title, ev->id));
     struct notification n = { .topic = kap_or(o->topic, c->topic),
-                              .title = kap_cut(kap_or(o->title, kap_or(env->links.title, ev->id)), TITLE_CHARS, arena),
+                              .title = kap_cut(title, TITLE_CHARS, arena),
                               .tags = o->tags.n ? o->tags : (struct kap_strings){ &by_level, 1 },
                               .priority = o->priority ? o->priority : priorities[ev->level] };
     const struct kap_str server = server_of(c->url, &n.topic);
@@ -164,7 +169,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
         return kap_fail(err, KAP_EINVAL, "ntfy: no topic is given");
     n.links = kap_alert_links(env, ev, arena);
     n.click = kap_or(o->click, n.links.page);
-    fit(&n, ev->message, arena);
+    fit(&n, is_split ? text.body : text.whole, arena);
     KAP_AUTO_BODY struct kap_body body;
     write_members(kap_body_begin(&body), &n);
     KAP_TRY(kap_body_post(&body, arena, server, ret));

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
 /* Limits and rules: https://pushover.net/api */
@@ -85,9 +86,10 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     const struct kap_links links = kap_alert_links(env, ev, arena);
     const struct kap_str url = kap_or(o->url, links.anything);
     const struct kap_str url_title = kap_or(o->url_title, o->url.n || !links.n ? KAP_STR("") : KAP_STR("Open"));
+    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, NULL, TEXT_CHARS, arena).whole;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     add(&b, "device", o->device);
-    add(&b, "message", kap_cut(ev->message, TEXT_CHARS, arena));
+    add(&b, "message", kap_cut(message, TEXT_CHARS, arena));
     if (o->emergency && ev->level == KAP_LEVEL_CRITICAL)
         add_emergency(&b, o);
     else

@@ -1,6 +1,7 @@
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "alerts/handlers/markup.h"
 #include "alerts/handlers/util.h"
 
@@ -58,17 +59,21 @@ static const char *color_of(enum kap_level l)
 /* "<!channel>", "<@U123>", "<https://example.com|text>" */
 static const struct kap_mark marks[] = { { "<", "&lt;" }, { 0 } };
 
-/* Notifications of a phone show the fallback, in which links are no links. */
-static void write_attachment(struct kap_json *j, const struct kap_event *ev, struct kap_str fallback,
-                             struct kap_str text)
+/* Notifications of a phone show the fallback, in which links are no links. Slack has no escape for `*` and `_`, so a report is
+ * sent without mrkdwn. */
+static void write_attachment(struct kap_json *j, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena)
 {
+    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_SLACK, marks, TEXT_CHARS, arena);
+    const struct kap_str fallback = kap_cut_markup(kap_or(text.title, text.whole), TEXT_CHARS, KAP_MARKDOWN, arena);
     kap_json_object(j);
     kap_json_member_str(j, "fallback", fallback);
     kap_json_member_str(j, "color", kap_str(color_of(ev->level)));
-    kap_json_member_str(j, "text", text);
+    kap_json_member_str(j, "text", kap_with_links(env, ev, text.whole, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
     kap_json_key(j, "mrkdwn_in");
     kap_json_array(j);
-    kap_json_cstr(j, "text");
+    if (!text.is_report)
+        kap_json_cstr(j, "text");
     kap_json_array_end(j);
     kap_json_object_end(j);
 }
@@ -85,9 +90,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     }
     kap_json_key(j, "attachments");
     kap_json_array(j);
-    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
-    write_attachment(j, ev, kap_cut_markup(message, TEXT_CHARS, KAP_MARKDOWN, arena),
-                     kap_with_links(env, ev, message, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
+    write_attachment(j, env, ev, arena);
     kap_json_array_end(j);
     kap_json_member_str(j, "channel", kap_or(o->channel, c->channel));
     const struct kap_str icon = kap_or(o->icon_emoji, c->icon_emoji), username = kap_or(o->username, c->username);

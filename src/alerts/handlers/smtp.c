@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_mail.h"
 #include "alerts/handlers/lookup.h"
 #include "alerts/handlers/mail.h"
 #include "alerts/handlers/smtp_session.h"
@@ -198,6 +199,27 @@ static struct kap_smtp_server server_of(const struct config *c, const struct kap
     };
 }
 
+/* Returns the event with the mail's subject as its message and the HTML as its details, and sets the other texts of the mail. */
+static struct kap_event make_content(const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_mail *mail, struct kap_arena *arena)
+{
+    const struct kap_report report = kap_report_make(env, ev, KAP_REPORT_MESSAGE | KAP_REPORT_DETAILS, arena);
+    struct kap_event content = kap_event_borrow(ev);
+    mail->plain = mail->links = mail->plain_links = KAP_STR("");
+    if (report.replaces & KAP_REPORT_MESSAGE)
+        content.message = report.title;
+    if (report.replaces & KAP_REPORT_DETAILS) {
+        const struct kap_links links = kap_alert_links(env, ev, arena);
+        content.whole_details = false;
+        content.details = kap_report_write_html(&report, &links, arena);
+        mail->plain = kap_report_write_plain(&report, &links, arena);
+    } else {
+        mail->links = kap_links_line(env, ev, KAP_LINKS_HTML, arena);
+        mail->plain_links = kap_links_line(env, ev, KAP_LINKS_PLAIN, arena);
+    }
+    return content;
+}
+
 /* As people read it: without its parts and their encoding. */
 static void say(const struct kap_handler_env *env, const struct kap_mail *mail, const struct kap_event *ev,
                 struct kap_arena *arena)
@@ -206,7 +228,9 @@ static void say(const struct kap_handler_env *env, const struct kap_mail *mail, 
     for (size_t i = 0; i < mail->to.n; i++)
         kap_buf_addf(&text, "%s%.*s", i ? ", " : "To: ", KAP_STR_ARG(mail->to.v[i]));
     kap_buf_addf(&text, "\nSubject: %.*s\n\n", KAP_STR_ARG(ev->message));
-    kap_mail_plain(&text, kap_event_details(ev, arena));
+    kap_buf_add(&text, mail->plain);
+    if (mail->plain.n == 0)
+        kap_mail_plain(&text, kap_event_details(ev, arena));
     kap_buf_add(&text, mail->plain_links);
     kap_say(env, kap_buf_str(&text));
 }
@@ -214,29 +238,27 @@ static void say(const struct kap_handler_env *env, const struct kap_mail *mail, 
 static enum kap_verdict send_mail(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                   struct kap_error *err)
 {
-    enum { TOO_LARGE = 552 };
+    enum { TOO_LARGE = 552, SHORT_CHARS = 5000 };
     const struct config *c = env->config;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_strings to = { 0 };
     if (recipients(options, c, ev, env, arena, &to, err) != KAP_OK)
         return KAP_GIVE_UP;
     const struct kap_smtp_server server = server_of(c, env, arena);
-    const struct kap_event bare = kap_event_without_data(ev);
-    const struct kap_mail mail = { .from = c->from,
-                                   .to = to,
-                                   .sent_ns = kap_clock_wall(&kap_clock_system),
-                                   .links = kap_links_line(env, ev, KAP_LINKS_HTML, arena),
-                                   .plain_links = kap_links_line(env, ev, KAP_LINKS_PLAIN, arena) };
-    say(env, &mail, ev, arena);
+    struct kap_mail mail = { .from = c->from, .to = to, .sent_ns = kap_clock_wall(&kap_clock_system) };
+    const struct kap_event content = make_content(env, ev, &mail, arena);
+    say(env, &mail, &content, arena);
     struct kap_strings addresses = { KAP_ARENA_ARRAY(arena, struct kap_str, to.n), to.n };
     for (size_t i = 0; i < to.n; i++)
         addresses.v[i] = kap_mail_address(to.v[i]);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_smtp_answer answer;
-    kap_mail_write(&text, &mail, ev);
+    kap_mail_write(&text, &mail, &content);
     struct kap_smtp_mail out = { addresses, kap_buf_str(&text) };
     enum kap_verdict verdict = kap_smtp_send(&server, &out, env, arena, &answer, err);
     if (verdict == KAP_GIVE_UP && answer.reply == TOO_LARGE) {
+        const struct kap_event bare = kap_event_without_data(&content);
+        mail.plain = kap_cut(mail.plain, SHORT_CHARS, arena);
         kap_buf_reset(&text);
         kap_mail_write(&text, &mail, &bare);
         out.text = kap_buf_str(&text);

@@ -1,5 +1,6 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
 struct options {
@@ -31,10 +32,11 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
                              struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct config *c = env->config;
+    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, NULL, SIZE_MAX, arena).whole;
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "authorName", c->author_name);
-    kap_json_member_str(j, "text", kap_with_plain_link(env, ev, ev->message, SIZE_MAX, arena));
+    kap_json_member_str(j, "text", kap_with_plain_link(env, ev, message, SIZE_MAX, arena));
     kap_json_member_str(j, "title", ev->id);
     return kap_body_post(&body, arena, c->url, ret);
 }

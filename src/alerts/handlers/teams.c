@@ -1,6 +1,7 @@
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
 #define SUMMARY_BYTES 70 /* of the summary are shown */
@@ -155,20 +156,19 @@ static const struct kap_mark marks[] = {
 };
 
 static enum kap_status build_with(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                                  struct kap_str text, struct kap_arena *arena, struct kap_http_out *ret)
+                                  struct kap_str title, struct kap_str text, struct kap_arena *arena,
+                                  struct kap_http_out *ret)
 {
     const struct options *o = options;
     const struct config *c = env->config;
-    const struct kap_str url = kap_or(o->channel_url, c->channel_url),
-                         about = kap_event_text(ev, kap_or(ev->id, ev->topic), marks, arena);
-    const char *title = kap_arena_printf(arena, "%s: [%.*s]", kap_level_name(ev->level), KAP_STR_ARG(about));
+    const struct kap_str url = kap_or(o->channel_url, c->channel_url);
     const struct kap_links links = kap_alert_links(env, ev, arena);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     if (c->adaptive_card || is_workflow(url))
-        write_adaptive_card(j, kap_str(title), text, &links);
+        write_adaptive_card(j, title, text, &links);
     else
-        write_message_card(j, kap_str(title), text, &links, arena);
+        write_message_card(j, title, text, &links, arena);
     KAP_TRY(kap_body_post(&body, arena, url, ret));
     ret->body.n--; /* the stock server sends no line feed here */
     return KAP_OK;
@@ -177,12 +177,15 @@ static enum kap_status build_with(const void *options, const struct kap_handler_
 static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                              struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
-    const struct kap_str whole = kap_event_text(ev, ev->message, marks, arena);
+    const struct kap_chat_text made = kap_chat_text_make(env, ev, KAP_STYLE_CARD, marks, CARD_BYTES, arena);
+    const struct kap_str about = kap_event_text(ev, kap_or(ev->id, ev->topic), marks, arena);
+    const char *by_id = kap_arena_printf(arena, "%s: [%.*s]", kap_level_name(ev->level), KAP_STR_ARG(about));
+    const struct kap_str title = kap_or(made.title, kap_str(by_id)), whole = kap_or(made.body, made.whole);
     struct kap_str text = whole;
-    KAP_TRY(build_with(options, env, ev, text, arena, ret));
+    KAP_TRY(build_with(options, env, ev, title, text, arena, ret));
     while (ret->body.n > CARD_BYTES && text.n > 100) { /* quotes and the like take more bytes in the request */
         text = kap_cut_bytes(whole, KAP_MIN(text.n / 2, (size_t)CARD_BYTES), arena);
-        KAP_TRY(build_with(options, env, ev, text, arena, ret));
+        KAP_TRY(build_with(options, env, ev, title, text, arena, ret));
     }
     return KAP_OK;
 }

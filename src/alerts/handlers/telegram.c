@@ -1,6 +1,7 @@
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/report_text.h"
 #include "alerts/handlers/markup.h"
 #include "alerts/handlers/util.h"
 #include "base/percent.h"
@@ -71,15 +72,6 @@ static enum kap_markup markup_of(struct kap_str mode)
 static const struct kap_mark markdown_marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
 static const struct kap_mark html_marks[] = { { "<", "&lt;" }, { 0 } };
 
-/* Without a mode there is no markup. */
-static struct kap_str text_of(const struct kap_event *ev, struct kap_str mode, enum kap_markup markup,
-                              struct kap_arena *arena)
-{
-    if (!mode.n)
-        return ev->message;
-    return kap_event_text(ev, ev->message, markup == KAP_HTML ? html_marks : markdown_marks, arena);
-}
-
 /* The alert and its answers in one row, other members below. */
 static void write_buttons(struct kap_json *j, const struct kap_links *links)
 {
@@ -116,6 +108,8 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     if (!is_mode(mode))
         return kap_fail(err, KAP_EINVAL, "parseMode %.*s is not valid, please use 'Markdown' or 'HTML'",
                         KAP_STR_ARG(mode));
+    const struct kap_mark *marks = !mode.n ? NULL : markup == KAP_HTML ? html_marks : markdown_marks;
+    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, marks, TEXT_CHARS, arena);
     const struct kap_links links = kap_alert_links(env, ev, arena);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
@@ -126,10 +120,12 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
         kap_json_member_bool(j, "disable_web_page_preview", true);
     if (thread.n)
         kap_json_member_str(j, "message_thread_id", thread);
-    if (mode.n)
+    if (mode.n && !text.is_report)
         kap_json_member_str(j, "parse_mode", mode);
     write_buttons(j, &links);
-    kap_json_member_str(j, "text", kap_cut_markup(text_of(ev, mode, markup, arena), TEXT_CHARS, markup, arena));
+    kap_json_member_str(j, "text",
+                        text.is_report ? kap_cut(text.whole, TEXT_CHARS, arena)
+                                       : kap_cut_markup(text.whole, TEXT_CHARS, markup, arena));
     const char *url = kap_arena_printf(arena, "%.*s%.*s", KAP_STR_ARG(c->url), KAP_STR_ARG(c->token));
     return kap_body_post(&body, arena, kap_url_join(arena, kap_str(url), KAP_STR("sendMessage")), ret);
 }

@@ -1,6 +1,7 @@
 #include "alerts/notify/burst.h"
 
 #include "base/duration.h"
+#include "base/html.h"
 #include "base/mem.h"
 
 #define GATHER_NS KAP_S         /* how long a new alert waits for further ones */
@@ -81,22 +82,15 @@ static void add_message(struct kap_event *const *events, size_t n, struct kap_st
         kap_buf_addf(out, " and %zu more", n - NAMED);
 }
 
-static void add_html(struct kap_str text, struct kap_buf *out)
-{
-    for (size_t i = 0; i < text.n; i++) {
-        const char c = text.p[i];
-        if (c == '&' || c == '<' || c == '>')
-            kap_buf_adds(out, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
-        else
-            kap_buf_addc(out, c);
-    }
-}
-
 static void add_details(struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
     for (size_t i = 0; i < KAP_MIN(n, (size_t)DESCRIBED); i++) {
         kap_buf_addf(out, "<p>%s: ", kap_level_name(events[i]->level));
-        add_html(events[i]->message, out);
+        kap_html_text(out, events[i]->message);
+        if (kap_event_has_labels(events[i]) && !kap_str_eq(events[i]->message, events[i]->id)) {
+            kap_buf_adds(out, "<br>"); /* A summary is often the same for all instances. */
+            kap_html_text(out, events[i]->id);
+        }
         kap_buf_adds(out, "</p>\n");
     }
     if (n > DESCRIBED)

@@ -16,6 +16,7 @@ sources += files(
     'instance.c',
     'link.c',
     'match.c',
+    'report.c',
     'retired.c',
     'sendable.c',
     'sent.c',

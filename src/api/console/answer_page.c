@@ -2,7 +2,7 @@
 
 #include "base/base64.h"
 #include "base/mem.h"
-#include "api/console/html.h"
+#include "base/html.h"
 #include "base/percent.h"
 
 #include <openssl/sha.h>

@@ -2,7 +2,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "api/console/html.h"
+#include "base/html.h"
 #include "base/percent.h"
 
 enum { MESSAGE_BYTES = 160 }; /* the first answer is to be small; the script shows the rest */

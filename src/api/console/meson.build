@@ -22,7 +22,6 @@ sources += files(
     'handler_kinds.c',
     'handler_test.c',
     'history.c',
-    'html.c',
     'incident_json.c',
     'incident_sent.c',
     'incidents.c',

@@ -146,7 +146,8 @@ static void handler_env(void *ctx, const struct kap_handler_type *type, struct k
                                      .cluster_id = kap_str(a->opts.identity->cluster_id),
                                      .follows = !a->decides,
                                      .ctx = a,
-                                     .publish = alerts_publish };
+                                     .publish = alerts_publish,
+                                     .find_rule_facts = alerts_find_rule_facts };
     ret->api_url = kap_buf_str(&a->api_url);
     alerts_links_env(a, type, ret);
     const struct kap_config_root *root = kap_config_section(a->opts.config, "");

@@ -62,6 +62,8 @@ void kap_alerts_overrides(struct kap_alerts *a, const struct kap_overrides *over
  * not run here. */
 struct kap_tasks;
 void kap_alerts_recall(struct kap_alerts *a, struct kap_tasks *tasks);
+/* The tasks whose limits messages name. Set NULL before they are freed. */
+void kap_alerts_set_scripts(struct kap_alerts *a, struct kap_tasks *tasks);
 
 struct kap_topics *kap_alerts_topics(struct kap_alerts *a);
 struct kap_str kap_alerts_console_url(const struct kap_alerts *a); /* the base of links in notifications */

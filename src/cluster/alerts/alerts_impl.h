@@ -78,6 +78,10 @@ struct kap_alerts {
         _Atomic bool has_new_key;
         int64_t again_ns; /* monotonic: when to store it */
     } links;
+    struct {
+        kap_mutex lock;          /* Held while a thread that sends reads `tasks`. */
+        struct kap_tasks *tasks; /* NULL: before their start and after their end */
+    } scripts;
     struct kap_decision decision;
     struct delayed {
         struct events events;
@@ -138,6 +142,7 @@ void alerts_tried(void *ctx, const struct kap_dispatch_try *t);
 bool alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
 /* alerts_links.c */
 void alerts_links_new(struct kap_alerts *a);
+void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret);
 void alerts_links_free(struct kap_alerts *a);
 void alerts_links_members(struct kap_alerts *a); /* members have failed or returned */
 void alerts_links_env(struct kap_alerts *a, const struct kap_handler_type *type, struct kap_handler_env *ret);

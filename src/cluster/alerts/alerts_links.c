@@ -1,4 +1,4 @@
-/* What notifications need for their links: which members serve the web page, and tokens to answer alerts. */
+/* What notifications need beside their event: which members serve the web page, tokens to answer alerts, and the task's script. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/link.h"
@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/url.h"
 #include "config/definitions/answers.h"
+#include "tasks/rule_facts.h"
 
 #define AGAIN_NS KAP_MINUTE /* after the store has refused a key */
 
@@ -15,6 +16,7 @@ void alerts_links_new(struct kap_alerts *a)
     const struct kap_config_http *http = kap_config_section(a->opts.config, "http");
     const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
     kap_mutex_init(&a->links.lock, "alerts/alerts_links:links");
+    kap_mutex_init(&a->scripts.lock, "alerts/alerts_links:scripts");
     a->links.arena = kap_arena_new_small();
     a->links.consoles = kap_console_urls(http->console_url, a->links.arena);
     a->links.has_answers = alert->answer_links;
@@ -26,6 +28,7 @@ void alerts_links_free(struct kap_alerts *a)
         return;
     kap_arena_free(a->links.arena);
     kap_mutex_destroy(&a->links.lock);
+    kap_mutex_destroy(&a->scripts.lock);
 }
 
 void alerts_links_members(struct kap_alerts *a)
@@ -35,6 +38,24 @@ void alerts_links_members(struct kap_alerts *a)
         if (kap_cluster_is_down_at(a->cluster, kap_url_split(a->links.consoles.v[i]).address))
             down |= 1U << i;
     atomic_store(&a->links.down, down);
+}
+
+/* --- scripts --- */
+
+void kap_alerts_set_scripts(struct kap_alerts *a, struct kap_tasks *tasks)
+{
+    kap_lock(&a->scripts.lock);
+    a->scripts.tasks = tasks;
+    kap_unlock(&a->scripts.lock);
+}
+
+void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret)
+{
+    struct kap_alerts *a = ctx;
+    kap_lock(&a->scripts.lock);
+    if (a->scripts.tasks)
+        kap_tasks_find_rule_facts(a->scripts.tasks, ev, arena, ret);
+    kap_unlock(&a->scripts.lock);
 }
 
 /* --- tokens --- */

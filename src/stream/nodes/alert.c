@@ -14,12 +14,14 @@
 
 #define DEFAULT_HISTORY 21
 
+const char alert_default_message[] = "{{ .ID }} is {{ .Level }}", alert_default_details[] = "{{ json . }}";
+
 static void init(void *config)
 {
     *(struct config *)config = (struct config){
         .id = KAP_STR(KAP_ALERT_DEFAULT_ID),
-        .message = KAP_STR("{{ .ID }} is {{ .Level }}"),
-        .details = KAP_STR("{{ json . }}"),
+        .message = kap_str(alert_default_message),
+        .details = kap_str(alert_default_details),
         .topic = KAP_STR(""),
         .category = KAP_STR(""),
         .history = DEFAULT_HISTORY,

@@ -17,6 +17,9 @@ struct inhibit {
     struct kap_strings tags;
 };
 
+/* A config has these addresses unless its script sets the property. */
+extern const char alert_default_message[], alert_default_details[];
+
 struct config {
     struct kap_str id, message, details, topic, category;
     const struct kap_expr *levels[LEVELS], *resets[LEVELS]; /* [KAP_LEVEL_OK] unused */

@@ -3,6 +3,7 @@ sources += files(
     'alert.c',
     'alert_doubt.c',
     'alert_events.c',
+    'alert_facts.c',
     'alert_ids.c',
     'alert_levels.c',
     'alert_needs.c',

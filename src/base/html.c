@@ -1,4 +1,4 @@
-#include "api/console/html.h"
+#include "base/html.h"
 
 #include "base/duration.h"
 #include "base/mem.h"

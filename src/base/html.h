@@ -1,7 +1,7 @@
 /* Pieces of HTML that the server writes itself. Texts come from data: they stay text.
  * Ownership: the buffer is the caller's. Threads: none of its own. */
-#ifndef KAP_API_CONSOLE_HTML_H
-#define KAP_API_CONSOLE_HTML_H
+#ifndef KAP_BASE_HTML_H
+#define KAP_BASE_HTML_H
 
 #include "base/buf.h"
 

@@ -1,0 +1,118 @@
+/* Writes a report as lines. All of its strings may come from data, so all are escaped. */
+#include "alerts/handlers/report_text.h"
+
+#include "alerts/handlers/limits.h"
+#include "alerts/handlers/links.h"
+#include "base/mem.h"
+
+#include <ctype.h>
+
+#define NO_WIDTH "\xe2\x80\x8b"
+
+static const struct {
+    const char *line_break;
+    enum kap_link_markup links;
+} styles[] = {
+    [KAP_STYLE_PLAIN] = { "\n", KAP_LINKS_PLAIN },     [KAP_STYLE_SLACK] = { "\n", KAP_LINKS_ANGLES },
+    [KAP_STYLE_GOOGLE] = { "\n", KAP_LINKS_ANGLES },   [KAP_STYLE_MARKDOWN] = { "\n", KAP_LINKS_MARKDOWN },
+    [KAP_STYLE_CARD] = { "\n\n", KAP_LINKS_MARKDOWN }, [KAP_STYLE_HTML] = { "<br>\n", KAP_LINKS_HTML },
+};
+
+/* The characters of "used_percent" and "ann@example.org" are no markup in any service. */
+static bool is_inside_word(struct kap_str text, size_t i)
+{
+    return (text.p[i] == '_' || text.p[i] == '@') && i > 0 && i + 1 < text.n && isalnum((unsigned char)text.p[i - 1]) &&
+           isalnum((unsigned char)text.p[i + 1]);
+}
+
+/* The services agree on a backslash only before marks of emphasis. A space of no width breaks up links, mentions and spoilers. */
+static void add_markdown_character(struct kap_buf *out, char c, char next)
+{
+    if (strchr("\\*_~`", c))
+        kap_buf_addc(out, '\\');
+    kap_buf_addc(out, c);
+    if (c == '@' || (c == ']' && (next == '(' || next == ':')) || (c == '|' && next == '|'))
+        kap_buf_adds(out, NO_WIDTH);
+}
+
+static void add_text(struct kap_buf *out, struct kap_str text, enum kap_text_style style)
+{
+    const bool has_entities = style == KAP_STYLE_SLACK || style == KAP_STYLE_HTML;
+    for (size_t i = 0; i < text.n; i++) {
+        const char c = text.p[i], next = (char)(i + 1 < text.n ? text.p[i + 1] : ' ');
+        if (c == '\r' || c == '\0')
+            continue;
+        if (c == '\n')
+            kap_buf_adds(out, styles[style].line_break);
+        else if (has_entities && strchr("&<>", c))
+            kap_buf_adds(out, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
+        else if (has_entities || style == KAP_STYLE_PLAIN || is_inside_word(text, i))
+            kap_buf_addc(out, c);
+        else if (c == '<' && next != ' ' && next != '=') /* These services take <url|text> too, and have no escape. */
+            kap_buf_adds(out, "\xe2\x80\xb9");
+        else if (style == KAP_STYLE_GOOGLE)
+            kap_buf_addf(out, "%s%c", strchr("*_~`", c) ? NO_WIDTH : "", c);
+        else
+            add_markdown_character(out, c, next);
+    }
+}
+
+static void begin_line(struct kap_buf *out, enum kap_text_style style)
+{
+    if (out->n)
+        kap_buf_adds(out, styles[style].line_break);
+}
+
+static void add_row(struct kap_buf *out, const struct kap_report_row *row, const char *between,
+                    enum kap_text_style style)
+{
+    add_text(out, row->name, style);
+    kap_buf_adds(out, between);
+    add_text(out, row->text, style);
+}
+
+/* The tags are last, as a service with short messages cuts the end. The URL of a source is too long to be shown as text. */
+static void write_body(struct kap_buf *out, const struct kap_report *r, enum kap_text_style style)
+{
+    add_text(out, r->description, style);
+    for (size_t i = 0; i < r->facts.n; i++) {
+        begin_line(out, style);
+        add_row(out, &r->facts.v[i], ": ", style);
+    }
+    for (size_t i = 0; i < r->nlinks; i++) {
+        if (style == KAP_STYLE_PLAIN && kap_str_is(r->links[i].text, "Source"))
+            continue;
+        if (i == 0 || style == KAP_STYLE_PLAIN)
+            begin_line(out, style);
+        else
+            kap_buf_adds(out, " \xc2\xb7 ");
+        kap_link_write(out, &r->links[i], styles[style].links);
+    }
+    for (size_t i = 0; i < r->tags.n; i++) {
+        if (i == 0)
+            kap_buf_addf(out, "%s%s: ", styles[style].line_break, r->tags_name);
+        else
+            kap_buf_adds(out, ", ");
+        add_row(out, &r->tags.v[i], "=", style);
+    }
+}
+
+struct kap_chat_text kap_chat_text_make(const struct kap_handler_env *env, const struct kap_event *ev,
+                                        enum kap_text_style style, const struct kap_mark *marks, size_t most,
+                                        struct kap_arena *arena)
+{
+    struct kap_report r = kap_report_make(env, ev, KAP_REPORT_MESSAGE, arena);
+    struct kap_chat_text ret = { .is_report = r.replaces != 0 };
+    if (!ret.is_report) {
+        ret.whole = marks ? kap_event_text(ev, ev->message, marks, arena) : ev->message;
+        return ret;
+    }
+    KAP_AUTO_BUF struct kap_buf title = { 0 }, body = { 0 };
+    r.description = kap_cut(r.description, most / 2, arena);
+    add_text(&title, r.title, style);
+    write_body(&body, &r, style);
+    ret.title = kap_arena_str(arena, kap_buf_str(&title));
+    ret.body = kap_arena_str(arena, kap_buf_str(&body));
+    ret.whole = kap_str(kap_arena_printf(arena, "%s%s%s", ret.title.p, styles[style].line_break, ret.body.p));
+    return ret;
+}
