@@ -448,14 +448,31 @@ paths:
     get:
       operationId: promRules
       tags: [alerts]
-      summary: List enabled tasks as rules, with their alerts and their health on this member.
+      summary: List enabled tasks as rules, with their pending and firing alerts and their health on this member.
       parameters:
+      - {name: task, in: query, schema: {type: string}, description: 'Only this task. A member that runs it answers.'}
       - {name: type, in: query, schema: {type: string}, description: 'Any.'}
       responses:
         '200': {description: The format of Prometheus., content: {application/json: {schema: {}}}}
         '400': {description: A parameter or the body is invalid.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /api/v1/query_range:
+    get:
+      operationId: promQueryRange
+      tags: [alerts]
+      summary: Ask the store of a task for past values of its first queryProm.
+      parameters:
+      - {name: task, in: query, schema: {type: string}, description: 'The ID of the task.'}
+      - {name: start, in: query, schema: {type: string}, description: 'Seconds since 1970.'}
+      - {name: end, in: query, schema: {type: string}, description: 'Seconds since 1970.'}
+      - {name: step, in: query, schema: {type: string}, description: 'Seconds.'}
+      responses:
+        '200': {description: The response of the store., content: {application/json: {schema: {}}}}
+        '400': {description: 'A parameter is invalid, or the store refuses the query.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '502': {description: The store has failed.}
   /api/v1/status/buildinfo:
     get:
       operationId: promBuild

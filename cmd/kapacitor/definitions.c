@@ -13,6 +13,7 @@
 #include "config/definitions/inhibitions.h"
 #include "oncall/read.h"
 #include "server/registry.h"
+#include "stream/nodes/query_prom.h"
 #include "lang/pipeline/handler.h"
 #include "tasks/files.h"
 #include "lang/tick/tick.h"
@@ -84,13 +85,15 @@ static void add(struct definitions *d, struct definition one)
 
 /* ---- a directory ---- */
 
-static enum kap_status evaluate(struct kap_tick_script *script, bool is_template, struct kap_error *err)
+static enum kap_status evaluate(struct kap_tick_script *script, bool is_template, bool *ret_needs_dbrp,
+                                struct kap_error *err)
 {
     const struct kap_tick_options opt = { .registry = &kap_client_registry,
                                           .type = KAP_TASK_INVALID,
                                           .is_template = is_template };
     struct kap_graph *graph;
     KAP_TRY(kap_tick_eval(script, &opt, &graph, NULL, NULL, err));
+    *ret_needs_dbrp = kap_graph_needs_dbrp(graph);
     kap_graph_unref(graph);
     return KAP_OK;
 }
@@ -101,14 +104,15 @@ static enum kap_status read_script(struct kap_str text, bool is_task, json_t *bo
     KAP_TRY(kap_tick_parse(text, &script, err));
     const struct kap_dbrp *dbrps;
     const size_t n = kap_tick_dbrps(script, &dbrps);
+    bool needs_dbrp = true;
     const enum kap_task_type type = kap_tick_task_type(script);
     const enum kap_status st = type == KAP_TASK_INVALID ? kap_fail(err, KAP_EINVAL,
                                                                    "the script starts from neither stream nor "
                                                                    "batch, or from both")
-                                                        : evaluate(script, !is_task, err);
+                                                        : evaluate(script, !is_task, &needs_dbrp, err);
     kap_tick_script_free(script);
     KAP_TRY(st);
-    if (is_task && n == 0)
+    if (is_task && n == 0 && needs_dbrp)
         return kap_fail(err, KAP_EINVAL, "the script names no database: add a line like dbrp \"telegraf\".\"autogen\"");
     if (json_object_set_new(body, "script", json_stringn(text.p, text.n)) != 0)
         return kap_fail(err, KAP_EINVAL, "is not valid UTF-8");

@@ -120,6 +120,7 @@ static const char *const order[] = {
     "engine/notices",
     "influxdb/write_entry",
     "notify/http_send",
+    "prometheus",
     "state/event_pool",
     "template",
     "base/timer",

@@ -77,6 +77,15 @@ static enum kap_status check_elements(const struct kap_config *c, struct kap_err
     return KAP_OK;
 }
 
+static enum kap_status check_prometheus_names(const struct kap_config *c, struct kap_error *err)
+{
+    struct kap_str name, previous = { 0 };
+    for (size_t i = 0, element; kap_config_element_name(c, "prometheus", i, &name, &element); i++, previous = name)
+        if (i > 0 && kap_str_eq(name, previous))
+            return kap_fail(err, KAP_EINVAL, "[[prometheus]]: there are two of the name \"%.*s\"", KAP_STR_ARG(name));
+    return KAP_OK;
+}
+
 /* Names are unique, and which of several is the default one is clear. */
 static enum kap_status check_influxdbs(const struct kap_config *c, struct kap_error *err)
 {
@@ -168,6 +177,7 @@ enum kap_status kap_config_check_all(const struct kap_config *c, bool strict, st
         return kap_fail(err, KAP_EINVAL, "'hostname' is empty: it is the name by which others reach this server");
     KAP_TRY(check_elements(c, err));
     KAP_TRY(check_influxdbs(c, err));
+    KAP_TRY(check_prometheus_names(c, err));
     if (strict)
         KAP_TRY(refuse_notes(c, err));
     KAP_TRY(check_rpc(c, err));

@@ -15,6 +15,7 @@ sources += files(
     'section_influxdb.c',
     'section_input.c',
     'section_sso.c',
+    'section_prometheus.c',
     'sections.c',
     'tls.c',
     'toml.c',

@@ -28,5 +28,6 @@
 extern const struct kap_section kap_influxdb_section, kap_influxdb_queue_section; /* section_influxdb.c */
 extern const struct kap_section kap_backtest_section;                             /* section_backtest.c */
 extern const struct kap_section kap_heartbeat_section;                            /* section_heartbeat.c */
+extern const struct kap_section kap_prometheus_section;                           /* section_prometheus.c */
 
 #endif

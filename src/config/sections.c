@@ -690,6 +690,7 @@ const struct kap_section *const kap_config_sections[] = {
     &kap_heartbeat_section,
     &kap_sso_section,
     &kap_audit_section,
+    &kap_prometheus_section,
     &udp_section,
     NULL,
 };

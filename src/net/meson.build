@@ -1,3 +1,4 @@
 subdir('gossip')
 subdir('influxdb')
+subdir('prometheus')
 subdir('rpc')

@@ -4,6 +4,7 @@
 #include "base/pool.h"
 #include "base/thread.h"
 #include "inputs/listeners/subscriptions.h"
+#include "cluster/membership/cluster_api.h"
 #include "net/influxdb/queues.h"
 #include "net/rpc/rpc.h"
 #include <semaphore.h>
@@ -290,6 +291,15 @@ static bool can_spread(void *ctx)
     return kap_loop_call(d->loop, find_oldest_protocol, &oldest) && oldest.version > KAP_RPC_PROTOCOL_ONE_LOG;
 }
 
+static enum kap_status check_upgraded(void *ctx, const char *node, struct kap_error *err)
+{
+    const struct kap_daemon *d = ctx;
+    KAP_AUTO_BUF struct kap_buf older = { 0 };
+    if (!kap_cluster_list_older_members(d->cluster, KAP_RPC_PROTOCOL_MARKS, &older))
+        return KAP_OK;
+    return kap_fail(err, KAP_EINVAL, "the older release at %s has no %s: upgrade all members first", older.p, node);
+}
+
 static enum kap_status source_start(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,
                                     const struct kap_task_begin *from, struct kap_error *err)
 {
@@ -345,6 +355,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->changes = changes;
     ret->reloads = reloads;
     ret->can_spread = can_spread;
+    ret->check_upgraded = check_upgraded;
     ret->placed_ctx = d;
     ret->source_start = source_start;
     ret->source_stop = source_stop;

@@ -31,5 +31,7 @@ const struct kap_section *const kap_daemon_sections[] = {
 struct kap_node_defaults kap_node_defaults_of(const struct kap_config *config)
 {
     const struct kap_config_task *task = kap_config_section(config, "task");
-    return (struct kap_node_defaults){ task->max_point_age_ns, task->keep_level_on_error, task->fill_absent_counts };
+    struct kap_node_defaults d = { task->max_point_age_ns, task->keep_level_on_error, task->fill_absent_counts };
+    d.prometheus = kap_config_elements(config, "prometheus", &d.nprometheus);
+    return d;
 }

@@ -4,6 +4,7 @@
 #include "cluster/membership/http_client.h"
 #include "cluster/once/standby.h"
 #include "alerts/notify/httppost.h"
+#include "alerts/state/evaluators.h"
 #include "base/activity.h"
 #include "base/data/line.h"
 #include "base/log.h"
@@ -45,6 +46,13 @@ static void alert_end_group(void *ctx, const struct kap_alert_of *who, int64_t l
         return;
     kap_command_end_group(who, last_ns, &command);
     kap_alerts_command(s->alerts, kap_buf_str(&command));
+}
+
+static void alert_each_open(void *ctx, struct kap_str task, struct kap_str name,
+                            void (*fn)(void *arg, const struct kap_event *ev, bool is_own), void *arg)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_topics_visit_open_alerts(kap_alerts_topics(s->alerts), task, name, fn, arg);
 }
 
 static void alert_collect(void *ctx, struct kap_event *ev)
@@ -273,6 +281,7 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
         .alert_is_inhibited = alert_is_inhibited,
         .alert_end_group = alert_end_group,
         .alert_ends = kap_topics_ends(kap_alerts_topics(s->alerts)),
+        .alert_each_open = alert_each_open,
         .alert_bundle = alert_bundle,
         .alert_globals = alert_globals,
         .alert_open = alert_open,

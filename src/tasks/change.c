@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/uuid.h"
+#include "stream/nodes/query_prom.h"
 
 enum kap_status kap_definition_check_id(const char *what, struct kap_str id, struct kap_error *err)
 {
@@ -68,7 +69,9 @@ enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_defi
         kap_wrap(err, "invalid TICKscript");
         return KAP_EINVAL;
     }
-    const enum kap_status st = kap_host_check_graph(access, graph, err);
+    enum kap_status st = kap_host_check_graph(access, graph, err);
+    if (st == KAP_OK && t->opt.check_upgraded && kap_graph_find_query_prom(graph))
+        st = t->opt.check_upgraded(t->opt.placed_ctx, kap_node_query_prom.name, err);
     kap_graph_unref(graph);
     return st;
 }
@@ -105,6 +108,17 @@ enum kap_status kap_tasks_request(struct kap_tasks *t, enum kap_definition_kind 
     return st;
 }
 
+static bool needs_dbrp(const struct kap_tasks *t, const struct kap_definition *def)
+{
+    struct kap_graph *graph;
+    struct kap_error err;
+    if (kap_definition_graph(t, def, false, &graph, NULL, NULL, &err) != KAP_OK)
+        return true;
+    const bool needs = kap_graph_needs_dbrp(graph);
+    kap_graph_unref(graph);
+    return needs;
+}
+
 /* --- create --- */
 
 static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def, struct kap_task_request *rq,
@@ -124,7 +138,7 @@ static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def,
     enum kap_status st = kap_definition_check_script(t, def, script, false, rq->access, err);
     const struct kap_dbrp *dbrps;
     const size_t n = kap_tick_dbrps(script, &dbrps);
-    if (st == KAP_OK && n == 0 && rq->ndbrps == 0)
+    if (st == KAP_OK && n == 0 && rq->ndbrps == 0 && needs_dbrp(t, def))
         st = kap_fail(err, KAP_EINVAL, "must specify dbrp");
     else if (st == KAP_OK && n > 0 && rq->ndbrps > 0)
         st = kap_fail(err, KAP_EINVAL, "cannot specify dbrp in both implicitly and explicitly");
@@ -191,8 +205,11 @@ static enum kap_status update_script(struct kap_tasks *t, const struct kap_defin
         return adopt_template(t, def, rq->template_id.n > 0 ? rq->template_id : old->template_id, rq->template_id, err);
     if (rq->script.n == 0)
         return KAP_OK;
-    KAP_TRY(kap_definition_keep_dbrps(old, rq, err));
     def->script = kap_arena_str(def->arena, rq->script);
+    const enum kap_status st = kap_definition_keep_dbrps(old, rq, err);
+    if (st == KAP_OK || needs_dbrp(t, def))
+        return st;
+    def->ndbrps = 0;
     return KAP_OK;
 }
 
@@ -225,6 +242,8 @@ static enum kap_status update_rest(struct kap_tasks *t, const struct kap_definit
         st = take_vars(def, rq, err);
     if (st == KAP_OK)
         st = kap_definition_check_script(t, def, script, false, stays ? KAP_HOST_FULL_ACCESS : rq->access, err);
+    if (st == KAP_OK && !stays && def->ndbrps == 0 && needs_dbrp(t, def))
+        st = kap_fail(err, KAP_EINVAL, "must specify dbrp");
     kap_tick_script_free(script);
     return st;
 }

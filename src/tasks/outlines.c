@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
+#include "stream/nodes/query_prom.h"
 #include "tasks/internal.h"
 
 static void make_outline(struct kap_tasks *t, struct kap_definition *def)
@@ -59,6 +60,8 @@ json_t *kap_tasks_get_rule(struct kap_tasks *t, enum kap_definition_kind kind, s
 static enum kap_status check_query(const struct kap_graph_node *node, struct kap_error *err)
 {
     struct kap_influxql *query;
+    if (node->type == &kap_node_query_prom)
+        return kap_query_prom_find_store(node, err) ? KAP_OK : KAP_EINVAL;
     if (node->type != &kap_node_query)
         return node->type == &kap_node_query_flux ? node->type->foresee(node, err) : KAP_OK;
     KAP_TRY(kap_query_parse(node->config, &query, err));

@@ -185,8 +185,13 @@ static enum kap_status feed_lines(struct kap_rig *rig, struct kap_str *rest, con
     long long time_ns = 0;
     if (sscanf(batch, "%lld %63s %63s", &time_ns, name, tags) < 2) /* NOLINT(cert-err34-c) */
         return kap_fail(err, KAP_EINVAL, "batch TIME NAME TAGS");
-    const char *query = kap_rig_node(rig, "query1") ? "query1" : "queryFlux1";
-    return kap_rig_write_batch(rig, query, name, time_ns, tags, lines.p ? lines.p : "", err);
+    const char *query = kap_rig_node(rig, "query1")       ? "query1"
+                        : kap_rig_node(rig, "queryProm1") ? "queryProm1"
+                                                          : "queryFlux1";
+    KAP_TRY(kap_rig_write_batch(rig, query, name, time_ns, tags, lines.p ? lines.p : "", err));
+    if (kap_rig_node(rig, "rule2")) /* Each batch is a whole response. */
+        kap_rig_answered(rig, query, time_ns);
+    return KAP_OK;
 }
 
 static enum kap_status feed(struct kap_rig *rig, struct kap_str input, struct kap_error *err)

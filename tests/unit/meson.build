@@ -191,6 +191,9 @@ unit_tests = {
         'subscribe',
         'write_queue',
     ],
+    'net/prometheus': [
+        'client',
+    ],
     'net/rpc': [
         'net',
     ],
@@ -274,6 +277,7 @@ unit_tests = {
         'points',
         'progress',
         'reduce',
+        'rule',
         'sliding',
         'window',
     ],

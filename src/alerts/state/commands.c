@@ -3,6 +3,7 @@
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
+#include "alerts/state/evaluators.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -457,7 +458,7 @@ static void repeat_firing(struct kap_topics *ts, struct kap_occurrence *o, const
     *(s ? s : kap_source_add(o)) = (struct kap_source){
         .rule = o->rule, .key = sender, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(p->ends_ns, 1), .level = o->level
     };
-    if (!first && p->ev->time_ns > o->state->time_ns) { /* lists show its newest texts */
+    if (!first && p->ev->time_ns > o->state->time_ns && !kap_row_has_task_source(o)) { /* lists show its newest texts */
         p->ev->previous = o->level;
         if (p->starts_ns == 0 && __builtin_sub_overflow(p->ev->time_ns, o->open_ns, &p->ev->duration_ns))
             p->ev->duration_ns = 0;
@@ -477,7 +478,8 @@ static bool end_firing(struct kap_topics *ts, struct kap_occurrence *o, const st
     for (int pass = 0; pass < 2; pass++) {
         for (size_t i = 0; i < o->nsources; i++) {
             struct kap_source *s = &o->sources[i];
-            const bool ends = s->level != KAP_LEVEL_OK && (own ? s == own : s->time_ns <= p->ends_ns);
+            const bool ends = s->level != KAP_LEVEL_OK && !kap_source_is_of_task(s) &&
+                              (own ? s == own : s->time_ns <= p->ends_ns);
             ending += ends && pass == 0;
             open += s->level != KAP_LEVEL_OK && pass == 0;
             if (ends && pass == 1) {

@@ -5,6 +5,7 @@ sources += files(
     'commands.c',
     'details.c',
     'escalation.c',
+    'evaluators.c',
     'event.c',
     'event_pool.c',
     'filter.c',

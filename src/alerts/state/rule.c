@@ -35,7 +35,9 @@ static void each_above(const struct kap_graph_node *node, void (*fn)(void *ctx, 
 
 static void add_selection(void *ctx, const struct kap_graph_node *n)
 {
-    static const char *const selecting[] = { "from", "query", "queryFlux", "where", "groupBy" };
+    static const char *const selecting[] = { "from", "query", "queryFlux", "queryProm", "rule", "where", "groupBy" };
+    if (n->type->name && strcmp(n->type->name, "queryProm") == 0 && n->children[0]->type->survives_edits)
+        return; /* A rule ends its alerts itself when its expression has changed. */
     for (size_t i = 0; i < KAP_COUNT(selecting) && n->type->name; i++)
         if (strcmp(n->type->name, selecting[i]) == 0)
             *(uint64_t *)ctx += n->lineage;

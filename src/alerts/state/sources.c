@@ -2,6 +2,7 @@
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
+#include "alerts/state/evaluators.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -126,7 +127,8 @@ static void note_posted(struct kap_topics *ts, struct kap_occurrence *o, const s
     if (ev->level != KAP_LEVEL_OK && o->level != KAP_LEVEL_OK && o->nsources)
         return;
     for (size_t i = o->nsources, kept = 0; i-- > 0;)
-        if (!kap_source_is_resolved(&o->sources[i], wall_ns) || ++kept > RESOLVED_MAX)
+        if (!kap_source_is_of_task(&o->sources[i]) &&
+            (!kap_source_is_resolved(&o->sources[i], wall_ns) || ++kept > RESOLVED_MAX))
             kap_source_drop(ts, o, &o->sources[i]);
     if (ev->level == KAP_LEVEL_OK)
         return;

@@ -6,6 +6,7 @@
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/encoding.h"
+#include "alerts/state/evaluators.h"
 #include "base/expect.h"
 #include "base/mem.h"
 
@@ -88,6 +89,7 @@ struct applied {
     enum kap_level before, sent; /* of the state before the event */
     bool was_open, has_changed;  /* the level of the row */
     bool has_new_rule;           /* the previous event was of another node or run */
+    bool is_update;              /* An alert with labels stays open: it has new annotations, or other evaluators. */
 };
 
 static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, struct kap_state *old,
@@ -108,8 +110,15 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
         return a;
     o = kap_row_occurrence(ts, t, a.state, ev->rule);
     a.has_new_rule = o->rule != ev->rule;
+    const bool has_rule = ev->from_labels || (kap_event_is_posted(ev) && kap_row_has_task_source(o));
+    if (has_rule)
+        kap_evaluators_drop_stale(ts, o, ev, wall_ns);
     kap_sources_note(ts, o, ev, wall_ns);
     a.has_changed = o->level != level;
+    a.is_update = has_rule && a.was_open && !a.has_changed;
+    if (a.is_update && ev->level == KAP_LEVEL_OK)
+        kap_evaluators_show_remaining(ts, o, now_ns);
+    a.state = o->state;
     return a;
 }
 
@@ -227,7 +236,13 @@ static void set_previous(const struct applied *a, struct kap_event *ev, bool is_
 {
     ev->before = a->before;
     ev->previous = is_held && a->before == KAP_LEVEL_OK && !ev->recoverable ? KAP_LEVEL_OK : a->sent;
-    a->state->sent = is_held || ev->quiet ? ev->previous : ev->level;
+    a->state->sent = is_held || ev->quiet || a->is_update ? ev->previous : ev->level;
+}
+
+/* An update goes only to the topics that the alert is published to. */
+static bool is_news_for(const struct applied *a, const struct kap_event *ev, const struct kap_handler *h)
+{
+    return !a->is_update || (h->type->passes_states && ev->level != KAP_LEVEL_OK);
 }
 
 void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, struct kap_decision *ret)
@@ -258,13 +273,13 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
     set_previous(&a, ev, ret->is_held);
     struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
-        if (kap_owed_event(ts, &e, h))
+        if (is_news_for(&a, ev, h) && kap_owed_event(ts, &e, h))
             add_handler(ret, &in, h);
     if (e.o && a.has_changed && e.o->level == KAP_LEVEL_OK)
         (void)kap_owed_acknowledgement(ts, e.o, 0, note_acknowledged, e.o);
     if (e.o)
         kap_owed_after_event(&e);
-    if (e.o && (e.needs_review || (a.was_open && a.has_new_rule)))
+    if (e.o && (e.needs_review || (a.was_open && a.has_new_rule) || (a.is_update && ev->level == KAP_LEVEL_OK)))
         kap_row_wake(ts, e.o, 0);
     if (ev->is_forced)
         a.state->end = (uint16_t)++ts->table.ends;
@@ -295,7 +310,7 @@ void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_d
     e.holds = kap_owed_holds(ts, e.o, ev, e.wall_ns);
     ret->is_held = e.holds != 0;
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
-        if (kap_owed_repetition(ts, &e, h))
+        if (!(ev->from_labels && ev->previous == ev->level) && kap_owed_repetition(ts, &e, h))
             add_handler(ret, &in, h);
     if (e.o) {
         kap_row_changed(ts, e.o);

@@ -189,7 +189,7 @@ static void write_inhibitor(const struct query *q, const struct kap_event *ev, s
     kap_json_tree_init(&listed, &tree);
     kap_json_object(&listed);
     if (kap_event_has_labels(source))
-        kap_posted_alert_json(source, &listed);
+        kap_posted_alert_json(source, q->now_ns, &listed);
     else
         write_own(q, source, &listed);
     kap_json_object_end(&listed);
@@ -222,7 +222,7 @@ static void write_alert(const struct query *q, const struct kap_event *ev, struc
 {
     kap_json_object(j);
     if (kap_event_has_labels(ev)) {
-        kap_posted_alert_json(ev, j);
+        kap_posted_alert_json(ev, q->now_ns, j);
     } else {
         kap_alertmanager_time(j, "updatedAt", ev->time_ns);
         write_own(q, ev, j);

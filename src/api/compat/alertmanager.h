@@ -36,8 +36,8 @@ struct kap_filter { /* of a request's `filter` parameters: all must hold */
 bool kap_filter_read(struct kap_request *rq, struct kap_filter *ret);
 void kap_filter_done(struct kap_filter *f);
 
-/* The members that a posted alert (kap_event_is_posted()) keeps as its sender gave them: annotations, endsAt, fingerprint, generatorURL and
+/* The members that an alert with labels (kap_event_has_labels()) keeps as its sender gave them: annotations, endsAt, fingerprint, generatorURL and
  * labels, in the object that is open. */
-void kap_posted_alert_json(const struct kap_event *ev, struct kap_json *j);
+void kap_posted_alert_json(const struct kap_event *ev, int64_t now_ns, struct kap_json *j);
 
 #endif

@@ -80,7 +80,7 @@ static void write_time(const json_t *alert, const char *key, int64_t otherwise_n
     kap_alertmanager_time(j, key, time_ns);
 }
 
-void kap_posted_alert_json(const struct kap_event *ev, struct kap_json *j)
+void kap_posted_alert_json(const struct kap_event *ev, int64_t now_ns, struct kap_json *j)
 {
     json_t *alert = from_event(ev), *v;
     const char *name;
@@ -91,7 +91,7 @@ void kap_posted_alert_json(const struct kap_event *ev, struct kap_json *j)
         kap_json_member_str(j, name, kap_json_text(v));
     }
     kap_json_object_end(j);
-    write_time(alert, "endsAt", ev->time_ns + ALERT_ENDS_NS, j);
+    write_time(alert, "endsAt", now_ns + ALERT_ENDS_NS, j);
     write_time(alert, "updatedAt", ev->time_ns, j);
     kap_json_member_str(j, "generatorURL", kap_json_get_str(alert, "generatorURL"));
     write_labels(json_object_get(alert, "labels"), j);

@@ -7,6 +7,7 @@ sources += files(
     'alertmanager_status.c',
     'influxdb.c',
     'prometheus.c',
+    'prometheus_rules.c',
     'query.c',
     'write_influxdb.c',
     'write_prometheus.c',

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/quarantine.h"
 #include "inputs/batch/source.h"
+#include "stream/nodes/rule.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/explain.h"
 #include "tasks/failing.h"
@@ -94,16 +95,18 @@ static char *fetch_reason(const struct kap_api *api, struct kap_str task, const 
     return reason;
 }
 
-/* A query that is answered has succeeded, also without rows. */
+/* A query that is answered has succeeded, also without rows. A rule has one error for all series of a response. */
 static void update_node(struct node *n, const struct kap_node_stats *now, int64_t now_ns)
 {
     const int64_t succeeded = now->emitted + now->answers;
     if (now->errors < n->errors || now->collected < n->collected || succeeded < n->succeeded)
         *n = (struct node){ 0 }; /* the task has started again */
+    const bool has_passed_some = now->node->type != &kap_node_rule &&
+                                 now->collected - n->collected > now->errors - n->errors;
     const int64_t errors = now->errors - n->errors;
     if (n->failed == 0)
         n->since_ns = now_ns;
-    n->failed = succeeded > n->succeeded || now->collected - n->collected > errors ? 0 : n->failed + errors;
+    n->failed = succeeded > n->succeeded || has_passed_some ? 0 : n->failed + errors;
     n->collected = now->collected;
     n->succeeded = succeeded;
     n->errors = now->errors;
@@ -136,7 +139,7 @@ static void check_node(struct check *c, struct kap_str task, struct watched *w, 
 {
     const bool never_worked = n->errors > 0 && n->errors >= n->collected && n->succeeded == 0;
     const bool is_problem = !waits_for_store(c, w, n, node) && (never_worked || has_failed_for(c, n, SHOW_NS));
-    if (!is_problem && !(kap_batch_source_is(node) && n->failed))
+    if (!is_problem && !((kap_batch_source_is(node) || node->type == &kap_node_rule) && n->failed))
         return;
     if (!w->error) {
         if (w->explained != n)

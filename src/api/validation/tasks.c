@@ -4,6 +4,7 @@
 #include "alerts/state/topics.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "config/config.h"
 #include "stream/nodes/alert_needs.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/outlines.h"
@@ -26,7 +27,7 @@ static void check_node(struct validation *v, const struct kap_graph_node *node)
         { &kap_node_http_post, "endpoint", "httppost" },      { &kap_node_influxdb_out, "cluster", "influxdb" },
         { &kap_node_query, "cluster", "influxdb" },           { &kap_node_query_flux, "cluster", "influxdb" },
         { &kap_node_k8s_autoscale, "cluster", "kubernetes" }, { &kap_node_swarm_autoscale, "cluster", "swarm" },
-        { &kap_node_ec2_autoscale, "cluster", "ec2" },
+        { &kap_node_ec2_autoscale, "cluster", "ec2" },        { &kap_node_query_prom, "cluster", "prometheus" },
     };
     bool changes_only = false;
     v->at.line = node->line;
@@ -38,6 +39,8 @@ static void check_node(struct validation *v, const struct kap_graph_node *node)
         if (names.n)
             validation_check_element(v, references[i].section, names.v[0]);
     }
+    if (node->type == &kap_node_query_prom && v->site->config && !kap_config_section(v->site->config, "prometheus"))
+        validation_warn(v, "unknown-name", "the configuration has no [[prometheus]] section, which queryProm needs");
     for (size_t i = 0; i < node->nhandlers; i++)
         validation_check_service(v, node->handlers[i].type, node->handlers[i].options);
     if (node->type == &kap_node_alert && kap_alert_topic(node).n && node->nhandlers == 0 &&

@@ -21,7 +21,7 @@ struct delivery {
     bool has_begun;     /* the task has had a part of it */
     bool is_whole;      /* The answer is in memory, so its blocks can wait for each other. */
     bool is_complete;   /* No further block follows. */
-    bool has_due_timer;
+    bool has_due_timer, wants_checkpoint;
 };
 
 static struct kap_node *find_node(struct kap_shard *s, const struct asker *a)
@@ -70,15 +70,18 @@ static void report_query(const struct asker *a, int64_t tick_ns)
 }
 
 /* Points that are not in this answer will not come later. */
-static void report_progress(struct kap_shard *s, const struct delivery *d)
+static void report_progress(struct kap_shard *s, struct delivery *d)
 {
     const struct asker *a = d->asker;
     const struct kap_progress p = { .time_ns = kap_batch_source_progress(a->source, a->anchor_ns, d->tick_ns) };
     struct kap_node *node = find_node(s, a);
     s->tick_ns = d->tick_ns;
+    s->doubt_until_ns = KAP_MAX(s->doubt_until_ns, d->query->doubt_until_ns);
     kap_shard_answered(s, node, kap_batch_source_time(a->source, d->tick_ns));
     kap_shard_progress(s, node, &p);
     s->tick_ns = 0;
+    d->wants_checkpoint = s->wants_checkpoint;
+    s->wants_checkpoint = false;
     s->queried_ns = KAP_MAX(s->queried_ns, d->queried_ns);
     end_answer(s, d);
 }
@@ -142,7 +145,11 @@ static bool ask_store(void *ctx, struct kap_once_result *ret)
     struct delivery *d = ctx;
     struct batch_query *q = d->query;
     struct asker *a = d->asker;
-    struct kap_batch_request request = { .cancel = &a->stopped, .copy = ret ? &ret->data : NULL };
+    struct kap_batch_request request = { .cancel = &a->stopped,
+                                         .copy = ret ? &ret->data : NULL,
+                                         .prometheus = a->store->prometheus,
+                                         .doubt_until_ns = q->doubt_until_ns };
+    d->is_whole = request.prometheus != NULL;
     report_query(a, q->tick_ns);
     q->status = kap_batch_source_ask(a->source, a->owner->opt.influxdb, q->tick_ns, &request, take_block, d, &q->err);
     q->outcome = request.is_unavailable && !d->has_begun ? KAP_STORE_FAILED : KAP_STORE_ANSWERED;
@@ -181,7 +188,8 @@ static void ask_once(struct delivery *d)
                                        : (ask_store(d, NULL), KAP_ONCE_RAN);
     if (end == KAP_ONCE_KNOWN) {
         d->is_whole = true;
-        q->status = kap_batch_source_read(a->source, kap_buf_str(&result.data), take_block, d, &q->err);
+        q->status = kap_batch_source_read(a->source, q->tick_ns, kap_buf_str(&result.data), &q->doubt_until_ns,
+                                          take_block, d, &q->err);
         q->outcome = KAP_STORE_ANSWERED_ELSEWHERE;
     }
     if (end == KAP_ONCE_CANCELLED || (q->status != KAP_OK && atomic_load(&a->stopped))) {
@@ -224,6 +232,6 @@ void batch_make_query(struct batch_query *q)
     d.queried_ns = queried_after(a, q->tick_ns);
     d.is_complete = true;
     q->status = flush_blocks(&d, &q->err);
-    if (q->status == KAP_OK && opt->store_state && a->depends_on_past)
+    if (q->status == KAP_OK && opt->store_state && (a->depends_on_past || d.wants_checkpoint))
         opt->store_state(opt->store_ctx, task);
 }

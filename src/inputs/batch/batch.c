@@ -10,6 +10,7 @@
 #include <assert.h>
 
 #define SPREAD_MAX_NS (5 * KAP_MINUTE) /* A daily task stays near the hour at which it was enabled. */
+#define DOWNTIME_NS (30 * KAP_S)       /* A store that was down for less has lost no more than a few scrapes. */
 enum { SPREAD_STEPS = 50 };            /* Tasks of the same step share wake-ups, messages and syncs. */
 
 struct kap_batches *kap_batches_new(const struct kap_batches_options *options)
@@ -180,6 +181,7 @@ static enum kap_status add_task(struct kap_batches *b, struct asker *first, int6
         a->set_backs = b->set_backs;
         b->stats.scheduled++;
         batch_plan_tick(a, after_ns);
+        a->follows_downtime = past.is_restart && now_ns - a->tick_ns > DOWNTIME_NS;
     }
     b->highest_ns = KAP_MAX(b->highest_ns, now_ns);
     if (!b->done_ns) { /* The process may end before its first query. */

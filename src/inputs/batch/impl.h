@@ -18,6 +18,8 @@ struct store {
     struct kap_store_gate gate;
     struct kap_heap ready; /* askers that wait for the gate. One that has failed is due anew, so probes take turns. */
     char *failure;         /* the text of the latest one */
+    struct kap_prometheus *prometheus; /* NULL: it is an InfluxDB */
+    int64_t recovered_ns;              /* the end of its latest outage; 0: it had none */
     /* What the latest review has found: */
     size_t waiting, late;
     const struct asker *oldest; /* of the late ones; valid during the review */
@@ -42,6 +44,7 @@ struct asker {
     int64_t repeats_until_ns;  /* Earlier ticks were asked for before the clock was set back. */
     struct batch_query *query; /* that is under way; NULL: it is not busy */
     bool depends_on_past;
+    bool follows_downtime; /* The cluster has not run for a while, and the store may not have either. */
     _Atomic bool stopped;
     struct asker *first, *next; /* those of one task, which are stopped together */
 };
@@ -73,6 +76,7 @@ struct batch_query {
     struct asker *asker;
     int64_t tick_ns;
     uint64_t left_out;          /* ticks before this one */
+    int64_t doubt_until_ns;     /* see kap_shard.doubt_until_ns */
     bool is_blamed;             /* A failure is the fault of the query, and not of the store. */
     struct kap_once_call *call; /* NULL: each replica asks */
     _Atomic bool has_thread;

@@ -135,6 +135,8 @@ static void follow_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
     b->set_backs++;
     b->highest_ns = now_ns;
     b->done_ns = KAP_MIN(b->done_ns, set_to_ns);
+    for (struct store *s = b->stores; s; s = s->next)
+        s->recovered_ns = KAP_MIN(s->recovered_ns, now_ns);
     for (size_t i = 0; kap_map_next(b->tasks, &i, NULL, &first);)
         for (struct asker *a = first; a; a = a->next)
             follow_set_back(a, set_to_ns);
@@ -152,6 +154,8 @@ static struct store *find_store(struct kap_batches *b, const struct asker *a)
             return s;
     struct store *s = KAP_NEW(struct store);
     *s = (struct store){ .name = kap_strdup(name.p), .next = b->stores };
+    if (kap_batch_source_get_prometheus(a->source))
+        s->prometheus = kap_prometheus_new(kap_batch_source_get_prometheus(a->source));
     kap_heap_init(&s->ready, compare_due, set_place);
     b->stores = s;
     return s;
@@ -206,10 +210,23 @@ void batch_dispatch_query(void *query)
         kap_pool_run(q->asker->owner->pool, run_query, q);
 }
 
+/* A Prometheus that was down has a gap, and answers without series for it. The failure of a single query delays only the ends of its
+ * own task, which keeps the time. */
+static int64_t find_end_of_doubt(const struct asker *a)
+{
+    const struct kap_prometheus_store *settings = kap_batch_source_get_prometheus(a->source);
+    const int64_t now_ns = kap_clock_wall(a->owner->opt.clock);
+    const bool follows_outage = a->store->gate.is_down || a->attempts.failures || a->follows_downtime;
+    const int64_t recovered_ns = follows_outage ? now_ns : a->store->recovered_ns;
+    return settings && recovered_ns ? recovered_ns + settings->settle_ns : 0;
+}
+
 static struct batch_query *new_query(struct asker *a)
 {
     struct batch_query *q = KAP_NEW(struct batch_query);
     q->asker = a;
+    q->doubt_until_ns = find_end_of_doubt(a);
+    a->follows_downtime = false;
     q->is_blamed = kap_store_blames_query(&a->attempts);
     q->tick_ns = kap_batch_source_catch_up(a->source, a->tick_ns, kap_clock_wall(a->owner->opt.clock), &q->left_out);
     return q;
@@ -235,6 +252,8 @@ static void note_outcome(const struct batch_query *q)
 {
     struct store *s = q->asker->store;
     const bool was_failing = s->gate.failing > 0;
+    if (s->gate.is_down) /* The last query of an outage is the one that is answered. */
+        s->recovered_ns = kap_clock_wall(q->asker->owner->opt.clock);
     kap_store_end_query(&s->gate, &q->asker->attempts, q->outcome);
     if (q->outcome != KAP_STORE_FAILED || kap_store_blames_query(&q->asker->attempts))
         return;
@@ -353,6 +372,7 @@ void batch_free_schedule(struct kap_batches *b)
         struct store *s = b->stores;
         b->stores = s->next;
         kap_heap_done(&s->ready);
+        kap_prometheus_free(s->prometheus);
         kap_free(s->name);
         kap_free(s->failure);
         kap_free(s);

@@ -2,13 +2,19 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/data/binary.h"
+#include "inputs/batch/prometheus_pages.h"
 #include "net/influxdb/flux.h"
 #include "stream/nodes/query_flux.h"
+#include "stream/nodes/query_prom.h"
 
 struct kap_batch_source {
     const struct kap_graph_node *node;
-    const struct kap_query *query;     /* NULL: Flux */
-    const struct kap_query_flux *flux; /* NULL: InfluxQL */
+    const struct kap_query *query; /* One of these three is set. */
+    const struct kap_query_flux *flux;
+    const struct kap_query_prom *prom;
+    const struct kap_prometheus_store *prometheus;
+    struct kap_prometheus_pages *pages; /* for requests without a client; NULL: there was none */
     int64_t every_ns, offset_ns;
     bool align, is_past;
     const struct kap_tz *zone;
@@ -28,12 +34,12 @@ enum { LATE_TICKS = 10, DAY_S = 86400 };
 /* A batch is dated by its rows, not by its query. */
 static bool has_own_times(const struct kap_batch_source *s)
 {
-    return s->flux || kap_influxql_grouped_by_time(s->influxql);
+    return s->flux || (s->query && kap_influxql_grouped_by_time(s->influxql));
 }
 
 bool kap_batch_source_is(const struct kap_graph_node *node)
 {
-    return node->type == &kap_node_query || node->type == &kap_node_query_flux;
+    return node->type == &kap_node_query || node->type == &kap_node_query_flux || node->type == &kap_node_query_prom;
 }
 
 const struct kap_graph_node **kap_batch_source_nodes(const struct kap_graph *g, size_t *ret_n)
@@ -70,13 +76,25 @@ static enum kap_status open_flux(struct kap_batch_source *s, struct kap_error *e
     return q->cron.n ? kap_cron_parse(q->cron, &s->cron, err) : KAP_OK;
 }
 
+static enum kap_status open_prom(struct kap_batch_source *s, struct kap_error *err)
+{
+    s->prom = s->node->config;
+    s->every_ns = kap_query_prom_get_interval(s->node);
+    s->offset_ns = kap_query_prom_get_offset(s->node);
+    s->align = s->prom->align;
+    s->prometheus = kap_query_prom_find_store(s->node, err);
+    return s->prometheus ? KAP_OK : KAP_EINVAL;
+}
+
 enum kap_status kap_batch_source_new(const struct kap_graph_node *node, const struct kap_tz *zone,
                                      struct kap_batch_source **ret, struct kap_error *err)
 {
     struct kap_batch_source *s = KAP_NEW(struct kap_batch_source);
     s->node = node;
     s->zone = zone;
-    const enum kap_status st = node->type == &kap_node_query ? open_query(s, err) : open_flux(s, err);
+    const enum kap_status st = node->type == &kap_node_query        ? open_query(s, err)
+                               : node->type == &kap_node_query_prom ? open_prom(s, err)
+                                                                    : open_flux(s, err);
     if (st != KAP_OK) {
         kap_batch_source_free(s);
         return st;
@@ -90,6 +108,7 @@ void kap_batch_source_free(struct kap_batch_source *s)
     if (!s)
         return;
     kap_influxql_free(s->influxql);
+    kap_prometheus_pages_free(s->pages);
     kap_cron_free(s->cron);
     kap_tz_free(s->query_zone);
     kap_free(s);
@@ -113,7 +132,7 @@ int64_t kap_batch_source_offset(const struct kap_batch_source *s)
 enum kap_status kap_batch_source_check_dbrps(const struct kap_batch_source *s, const struct kap_dbrp *dbrps, size_t n,
                                              struct kap_error *err)
 {
-    return s->flux ? KAP_OK : kap_query_check_dbrps(s->influxql, dbrps, n, err);
+    return s->query ? kap_query_check_dbrps(s->influxql, dbrps, n, err) : KAP_OK;
 }
 
 bool kap_batch_source_next(const struct kap_batch_source *s, int64_t after_ns, int64_t *ret_ns)
@@ -217,7 +236,7 @@ int64_t kap_batch_source_text(const struct kap_batch_source *s, int64_t tick_ns,
     else if (s->query)
         kap_influxql_print(s->influxql, r.start_ns, r.stop_ns, out);
     else
-        kap_buf_add(out, s->flux->text);
+        kap_buf_add(out, s->prom ? s->prom->text : s->flux->text);
     return r.stop_ns;
 }
 
@@ -234,21 +253,73 @@ int64_t kap_batch_source_get_free_interval(const struct kap_batch_source *s)
     return s->cron || s->align ? 0 : s->every_ns;
 }
 
-void kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_influxdb *db, struct kap_buf *out)
+const struct kap_prometheus_store *kap_batch_source_get_prometheus(const struct kap_batch_source *s)
 {
+    return s->prometheus;
+}
+
+bool kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_influxdb *db, struct kap_buf *out)
+{
+    if (node->type == &kap_node_query_prom) {
+        const struct kap_prometheus_store *store = kap_query_prom_find_store(node, NULL);
+        kap_buf_addf(out, "Prometheus %s", store ? store->name.p : "");
+        return store != NULL;
+    }
     const struct kap_str cluster = node->type == &kap_node_query
                                        ? ((const struct kap_query *)node->config)->cluster
                                        : ((const struct kap_query_flux *)node->config)->cluster;
     kap_buf_adds(out, "InfluxDB ");
-    if (!kap_influxdb_name(db, cluster, out))
+    const bool exists = kap_influxdb_name(db, cluster, out);
+    if (!exists)
         kap_buf_add(out, cluster);
+    return exists;
 }
 
-enum kap_status kap_batch_source_ask(const struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
+/* Takes the result. The store's times have only milliseconds, so the sample of an instant gets the time of its batch. */
+static enum kap_status pass_series(struct kap_prometheus_result *r, int64_t time_ns, kap_result_fn fn, void *ctx,
+                                   struct kap_error *err)
+{
+    enum kap_status st = KAP_OK;
+    for (size_t i = 0; i < r->n && st == KAP_OK; i++) {
+        if (!r->is_matrix)
+            r->series[i]->points[0].time_ns = time_ns;
+        st = fn(ctx, KAP_STEAL(r->series[i]), err);
+    }
+    kap_prometheus_result_done(r);
+    return st;
+}
+
+/* The copy has the end of the doubt, and then the store's text. */
+static enum kap_status ask_prometheus(struct kap_batch_source *s, int64_t tick_ns, struct kap_batch_request *request,
+                                      kap_result_fn fn, void *ctx, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    struct kap_prometheus_query q = { s->prom->text, tick_ns - s->offset_ns, .cancel = request->cancel };
+    struct kap_prometheus_result result;
+    if (!request->prometheus) {
+        s->pages = s->pages ? s->pages : kap_prometheus_pages_new(s->prometheus);
+        q.end_ns = request->last_tick_ns - s->offset_ns;
+        q.step_ns = s->every_ns;
+    }
+    const enum kap_status st = request->prometheus
+                                   ? kap_prometheus_run_query(request->prometheus, &q, &body, &result, err)
+                                   : kap_prometheus_pages_read_tick(s->pages, &q, &result, err);
+    request->is_unavailable = st == KAP_EIO;
+    KAP_TRY(st);
+    if (request->copy) {
+        kap_add_i64(request->copy, request->doubt_until_ns);
+        kap_buf_add(request->copy, kap_buf_str(&body));
+    }
+    return pass_series(&result, q.time_ns, fn, ctx, err);
+}
+
+enum kap_status kap_batch_source_ask(struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
                                      struct kap_batch_request *request, kap_result_fn fn, void *ctx,
                                      struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (s->prom)
+        return ask_prometheus(s, tick_ns, request, fn, ctx, err);
     const int64_t stop_ns = kap_batch_source_text(s, tick_ns, &text);
     const int64_t interval_ns = kap_batch_source_get_interval(s, tick_ns);
     if (s->flux)
@@ -284,9 +355,16 @@ static enum kap_status read_flux(struct kap_str answer, kap_result_fn fn, void *
     return st;
 }
 
-enum kap_status kap_batch_source_read(const struct kap_batch_source *s, struct kap_str answer, kap_result_fn fn,
-                                      void *ctx, struct kap_error *err)
+enum kap_status kap_batch_source_read(const struct kap_batch_source *s, int64_t tick_ns, struct kap_str answer,
+                                      int64_t *ret_doubt_until_ns, kap_result_fn fn, void *ctx, struct kap_error *err)
 {
+    if (s->prom) {
+        struct kap_reader copy = { .in = answer };
+        struct kap_prometheus_result result;
+        *ret_doubt_until_ns = kap_get_i64(&copy, "time");
+        KAP_TRY(kap_prometheus_read_result(copy.in, &result, err));
+        return pass_series(&result, tick_ns - s->offset_ns, fn, ctx, err);
+    }
     if (s->flux)
         return read_flux(answer, fn, ctx, err);
     struct kap_result *r = kap_result_new(s->query->group_by.by_name, fn, ctx);

@@ -1,12 +1,13 @@
-/* What a query or queryFlux node asks InfluxDB for, and when: its InfluxQL, parsed once and printed with the
- * bounds of each query, or its Flux, and its schedule. Ownership: the caller's; it borrows from the node's
- * graph. Threads: read-only once made. */
+/* What a query node asks its store for, and when: its InfluxQL, parsed once and printed with the
+ * bounds of each query, or its Flux or PromQL, and its schedule. Ownership: the caller's; it borrows from the node's
+ * graph. Threads: read-only once made, but one query at a time. */
 #ifndef KAP_INPUTS_BATCH_SOURCE_H
 #define KAP_INPUTS_BATCH_SOURCE_H
 
 #include "base/buf.h"
 #include "base/cron.h"
 #include "net/influxdb/query.h"
+#include "net/prometheus/client.h"
 #include "stream/nodes/query.h"
 
 struct kap_batch_source;
@@ -44,21 +45,27 @@ int64_t kap_batch_source_text(const struct kap_batch_source *s, int64_t tick_ns,
 int64_t kap_batch_source_get_interval(const struct kap_batch_source *s, int64_t tick_ns);
 /* The time between ticks that are counted from the anchor; 0: align or cron fixes them. */
 int64_t kap_batch_source_get_free_interval(const struct kap_batch_source *s);
-/* Appends the kind and the name of the store that a query node would ask now: "InfluxDB main". */
-void kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_influxdb *db, struct kap_buf *out);
+/* Appends the kind and the name of the store that a query node would ask now: "InfluxDB main". False: it is not configured. */
+bool kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_influxdb *db, struct kap_buf *out);
+/* NULL: the source asks InfluxDB. */
+const struct kap_prometheus_store *kap_batch_source_get_prometheus(const struct kap_batch_source *s);
 
 struct kap_batch_request {
     const _Atomic bool *cancel;
     struct kap_buf *copy; /* gets the text of the answer; may be NULL */
     bool is_unavailable;  /* a result: the store has failed, and may answer the same query later */
+    /* For queryProm. A live query has the client of its store, and passes kap_shard.doubt_until_ns on in the copy. Without a client
+     * the ticks up to `last_tick_ns` are fetched together. */
+    struct kap_prometheus *prometheus;
+    int64_t doubt_until_ns, last_tick_ns;
 };
 /* Asks for a tick and waits; see kap_influxdb_query(). */
-enum kap_status kap_batch_source_ask(const struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
+enum kap_status kap_batch_source_ask(struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
                                      struct kap_batch_request *request, kap_result_fn fn, void *ctx,
                                      struct kap_error *err);
 /* Reads the copy of an answer that another replica has asked for. */
-enum kap_status kap_batch_source_read(const struct kap_batch_source *s, struct kap_str answer, kap_result_fn fn,
-                                      void *ctx, struct kap_error *err);
+enum kap_status kap_batch_source_read(const struct kap_batch_source *s, int64_t tick_ns, struct kap_str answer,
+                                      int64_t *ret_doubt_until_ns, kap_result_fn fn, void *ctx, struct kap_error *err);
 /* The time of a batch that came for a tick: the end of its range. kap_batch_source_stamp() sets it, unless the rows have times of
  * their own. */
 int64_t kap_batch_source_time(const struct kap_batch_source *s, int64_t tick_ns);

@@ -50,6 +50,7 @@ void kap_store_begin_query(struct kap_store_gate *g, struct kap_store_attempts *
 void kap_store_forget_failures(struct kap_store_gate *g)
 {
     g->failing = 0;
+    g->is_down = false;
     g->failed_probes = 0;
 }
 
@@ -61,8 +62,11 @@ static void note_failure(struct kap_store_gate *g, struct kap_store_attempts *q)
     q->failures++;
     q->lone_failures += is_lone;
     q->answers_at_failure = g->answers;
-    if (!kap_store_blames_query(q))
+    if (!kap_store_blames_query(q)) {
+        g->failed_ns = g->failing ? g->failed_ns : q->began_ns;
+        g->is_down |= q->began_ns - g->failed_ns >= PAUSE_MIN_NS;
         g->failing += is_lone;
+    }
     g->failed_probes += q->is_probe;
     g->probe_ns = KAP_MAX(g->probe_ns, q->began_ns + kap_store_get_pause(g->failed_probes + 1));
 }

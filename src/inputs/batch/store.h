@@ -17,8 +17,10 @@ struct kap_store_gate { /* Zeros: the store works. */
     size_t failing; /* different queries that have failed since the latest answer */
     unsigned failed_probes;
     bool has_probe;
-    int64_t probe_ns; /* when the next probe may begin */
-    bool yields;      /* The latest request of this member has failed, so other members get the queries first. */
+    bool is_down;      /* A query has failed that began a pause after the first of `failing`. */
+    int64_t failed_ns; /* when that first one began */
+    int64_t probe_ns;  /* when the next probe may begin */
+    bool yields;       /* The latest request of this member has failed, so other members get the queries first. */
 };
 
 struct kap_store_attempts { /* of one query node. Zeros: its latest query was answered. */

@@ -150,6 +150,7 @@ struct kap_node_type {
     bool no_children;             /* influxDBOut, kapacitorLoopback */
     bool any_options;             /* accepts any option: a UDF that only the server knows */
     bool uses_host;               /* runs a program: who defines it needs the right to that */
+    bool survives_edits;          /* Its lineage has only its arguments, and neither properties nor parents. */
     /* Composite methods (deadman): build nodes below `parent` and return the node that the script continues with. */
     enum kap_status (*expand)(struct kap_graph_node *parent, const struct kap_arg *args, size_t nargs,
                               struct kap_graph_node **ret, struct kap_error *err);

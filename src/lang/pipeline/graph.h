@@ -13,11 +13,14 @@ struct kap_plan; /* stream/runtime/plan.h */
 
 enum kap_task_type { KAP_TASK_STREAM, KAP_TASK_BATCH, KAP_TASK_INVALID };
 
-/* What [task] of the configuration sets for nodes whose script says nothing. Zero: as Kapacitor behaves. */
+/* What the configuration sets for nodes whose script says nothing. Zero: as Kapacitor behaves. */
 struct kap_node_defaults {
     int64_t max_point_age_ns; /* maxAge() of from */
     bool keep_level_on_error; /* keepLevelOnError() of alert */
     bool fill_absent_counts;  /* fillAbsent() of query */
+    /* The [[prometheus]] sections, for queryProm; borrowed. See lang/pipeline/prometheus_store.h. */
+    const struct kap_prometheus_store *prometheus;
+    size_t nprometheus;
 };
 
 /* What scripts may use. Lists end with NULL; handlers may be NULL. */

@@ -205,10 +205,11 @@ void kap_graph_find_lineages(struct kap_graph *g)
         kap_json_member_cstr(&j, "type", n->type->kind);
         if (n->nparents <= 1) /* else the arguments are nodes, by names that may change: the parents */
             json_arguments(&j, n, -1);
-        json_properties(&j, n, -1, n->type->props, n->config);
+        if (!n->type->survives_edits)
+            json_properties(&j, n, -1, n->type->props, n->config);
         kap_json_key(&j, "parents");
         kap_json_array(&j);
-        for (size_t p = 0; p < n->nparents; p++)
+        for (size_t p = 0; p < n->nparents && !n->type->survives_edits; p++)
             kap_json_u64(&j, n->parents[p]->lineage);
         kap_json_array_end(&j);
         kap_json_object_end(&j);

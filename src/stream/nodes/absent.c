@@ -6,6 +6,7 @@
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
 #include "stream/nodes/query_flux.h"
+#include "stream/nodes/query_prom.h"
 #include "stream/runtime/snapshot.h"
 
 #define SNAPSHOT_VERSION 1
@@ -66,8 +67,9 @@ struct kap_absent kap_absent_of_counts(const struct kap_graph_node *node)
 
 static struct kap_absent absent_of(const struct kap_graph_node *node)
 {
-    const struct kap_absent given = node->type == &kap_node_query
-                                        ? ((const struct kap_query *)node->config)->absent
+    const struct kap_absent given = node->type == &kap_node_query ? ((const struct kap_query *)node->config)->absent
+                                    : node->type == &kap_node_query_prom
+                                        ? ((const struct kap_query_prom *)node->config)->absent
                                         : ((const struct kap_query_flux *)node->config)->absent;
     if (given.fill != KAP_ABSENT_UNSET)
         return given;
@@ -79,7 +81,7 @@ static struct kap_absent absent_of(const struct kap_graph_node *node)
 
 struct state {
     struct kap_absent absent;
-    const struct kap_query *query; /* NULL: Flux */
+    const struct kap_query *query; /* NULL: Flux or PromQL */
     struct kap_influxql *influxql;
 };
 
@@ -98,7 +100,7 @@ static enum kap_status open_query(struct kap_node *n, void *state, struct kap_er
     struct state *s = state;
     s->absent = absent_of(node);
     if (node->type != &kap_node_query)
-        return node->type->run->open(n, NULL, err);
+        return node->type->run->open ? node->type->run->open(n, NULL, err) : KAP_OK;
     s->query = node->config;
     return kap_query_parse(s->query, &s->influxql, err);
 }

@@ -1,4 +1,4 @@
-/* Series that a query has returned before, and that a successful response lacks: fillAbsent() of query and queryFlux.
+/* Series that a query has returned before, and that a successful response lacks: fillAbsent() of the query nodes.
  * Ownership: the node keeps the fields of each series. Threads: the shard's worker. */
 #ifndef KAP_STREAM_NODES_ABSENT_H
 #define KAP_STREAM_NODES_ABSENT_H
@@ -31,7 +31,7 @@ enum kap_status kap_absent_set(void *absent, struct kap_arena *arena, const stru
 /* What [task] fill-absent-counts would do for a query node: it applies to queries that count for alerts. */
 struct kap_absent kap_absent_of_counts(const struct kap_graph_node *node);
 
-/* For kap_node_run.variant and .load of both nodes. The latter skips a state that was saved while the option was on. */
+/* For kap_node_run.variant and .load of these nodes. The latter skips a state that was saved while the option was on. */
 const struct kap_node_run *kap_absent_variant(const struct kap_graph_node *node);
 enum kap_status kap_absent_skip_state(struct kap_node *n, void *state, void *gs, struct kap_group *g,
                                       struct kap_str data, struct kap_error *err);

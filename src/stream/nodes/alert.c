@@ -7,12 +7,14 @@
  *
  * All groups share the state of the expressions (sigma, count, spread), as in the reference. */
 #include "alerts/notify/event_template.h"
+#include "base/duration.h"
 #include "base/error.h"
 #include "stream/nodes/alert_impl.h"
 #include "stream/nodes/nodes.h"
 #include "lang/pipeline/handler.h"
 
 #define DEFAULT_HISTORY 21
+#define UPDATE_NS (5 * KAP_MINUTE) /* between the events that only bring new annotations */
 
 const char alert_default_message[] = "{{ .ID }} is {{ .Level }}", alert_default_details[] = "{{ json . }}";
 
@@ -87,6 +89,15 @@ static enum kap_status set_keep_level(void *config, struct kap_arena *arena, con
     return KAP_OK;
 }
 
+static enum kap_status set_from_labels(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                       struct kap_error *err)
+{
+    struct config *c = config;
+    c->from_labels = c->state_changes_only = true;
+    c->max_silence_ns = c->max_silence_ns ? c->max_silence_ns : UPDATE_NS;
+    return nargs ? kap_fail(err, KAP_EINVAL, "fromLabels expects no arguments") : KAP_OK;
+}
+
 #define PROP(k, member, name, text) KAP_PROP_AT(k, struct config, member, name, NULL, text)
 
 static const struct kap_prop props[] = {
@@ -158,6 +169,14 @@ static const struct kap_prop props[] = {
       .set = set_inhibit,
       .doc = "While this alert is not OK, events of other alerts are not sent if they have that category and the same "
              "values of equalTags. May be given several times." },
+    { .kind = KAP_PROP_CALL,
+      .name = "fromLabels",
+      .signature = "()",
+      .set = set_from_labels,
+      .doc = "Below rule: events get the ID, level and texts of an alert that Prometheus posts. In the topic "
+             "alertmanager both are one alert, which is open while either fires. Handlers get only its beginning and "
+             "its end. New annotations reach the topic at most every five minutes, or at the interval of "
+             "stateChangesOnly." },
     { .kind = KAP_PROP_END },
 };
 
@@ -180,8 +199,24 @@ void kap_alert_only_when(struct kap_graph_node *alert, const struct kap_expr *wh
     ((struct config *)alert->config)->when = when;
 }
 
+static enum kap_status check_from_labels(const struct kap_graph_node *node, struct kap_error *err)
+{
+    const struct config *c = node->config;
+    struct config plain;
+    init(&plain);
+    if (node->parents[0]->type != &kap_node_rule)
+        return kap_fail(err, KAP_EINVAL, "an alert with fromLabels must follow rule directly");
+    if (!kap_str_eq(c->id, plain.id) || !kap_str_eq(c->message, plain.message) ||
+        !kap_str_eq(c->details, plain.details) || c->levels[KAP_LEVEL_INFO] || c->levels[KAP_LEVEL_WARNING] ||
+        c->levels[KAP_LEVEL_CRITICAL] || c->use_flapping)
+        return kap_fail(err, KAP_EINVAL, "fromLabels excludes id, message, details, info, warn, crit and flapping");
+    return KAP_OK;
+}
+
 static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
 {
+    if (((const struct config *)node->config)->from_labels)
+        KAP_TRY(check_from_labels(node, err));
     for (size_t i = 0; i < node->nhandlers; i++) {
         const struct kap_graph_handler *h = &node->handlers[i];
         if (h->type->check_script)

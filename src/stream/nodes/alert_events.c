@@ -28,6 +28,10 @@ static void make_room_for_ids(struct kap_node *n, struct state *s, uint32_t grou
 /* False: the template failed. *ret is borrowed until the next call. */
 bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret)
 {
+    if (s->cfg->from_labels) {
+        *ret = alert_make_labels_id(s, sub);
+        return true;
+    }
     if (s->constant_id)
         return kap_alert_id(n, &s->compiled->texts, NULL, sub, ret);
     if (sub->group->index >= s->nids && s->nids < KNOWN_IDS)
@@ -72,7 +76,10 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
     ev->recoverable = !s->cfg->no_recoveries;
     ev->quiet = s->cfg->no_recoveries && v->level == KAP_LEVEL_OK;
     ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);
-    ev->rows[ev->nrows++] = p ? kap_row_from_point_in(ev->arena, p) : kap_row_from_batch_in(ev->arena, &s->batch);
+    if (p && s->cfg->from_labels)
+        ev->rows[ev->nrows++] = alert_label_event(ev, p);
+    else
+        ev->rows[ev->nrows++] = p ? kap_row_from_point_in(ev->arena, p) : kap_row_from_batch_in(ev->arena, &s->batch);
     if (s->nids == 0)
         return ev;
     struct kap_alert_id *known = &s->ids[sub->group->index & (s->nids - 1)].id;

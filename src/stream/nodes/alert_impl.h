@@ -25,7 +25,7 @@ struct config {
     const struct kap_expr *levels[LEVELS], *resets[LEVELS]; /* [KAP_LEVEL_OK] unused */
     const struct kap_expr *when; /* points for which it is false are ignored; NULL: all points are used */
     bool state_changes_only, no_recoveries, all, use_flapping;
-    bool has_keep_level, keep_level;
+    bool has_keep_level, keep_level, from_labels;
     int64_t max_silence_ns; /* of stateChangesOnly; 0: unlimited */
     double flap_low, flap_high;
     int64_t history;
@@ -118,6 +118,8 @@ struct state {
     bool annotates_tags, annotates_fields;
     struct kap_field_buf fields;
     struct kap_tag_buf tags;
+    struct kap_buf labels_id; /* fromLabels(): the latest event ID, */
+    int64_t updated_ns;       /* and when the annotations of the present point have changed */
 };
 
 /* The state of a group that is not OK, or whose node detects flapping. */
@@ -267,6 +269,12 @@ bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const st
 struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub,
                                    const struct kap_alert_verdict *v, struct kap_str id, const struct kap_point *p);
 void alert_collect(struct kap_node *n, struct state *s, struct group *of, struct kap_event *ev);
+
+/* alert_labels.c */
+enum kap_level alert_read_rule_point(struct state *s, const struct kap_point *p);          /* sets s->updated_ns */
+struct kap_str alert_make_labels_id(struct state *s, const struct kap_alert_subject *sub); /* until the next call */
+/* Gives the event of a point the fields and texts of a posted alert, and returns its data. */
+struct kap_row *alert_label_event(struct kap_event *ev, const struct kap_point *p);
 
 /* alert_pass.c */
 void alert_pass_point(struct kap_node *n, struct state *s, const struct kap_point *p, const struct kap_event *ev);

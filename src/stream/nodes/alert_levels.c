@@ -65,7 +65,7 @@ bool alert_level_of(struct kap_node *n, struct state *s, const struct kap_point 
                     enum kap_level *ret)
 {
     struct evaluation e = { n, s->compiled, p };
-    *ret = next_level(&e, current);
+    *ret = s->cfg->from_labels ? alert_read_rule_point(s, p) : next_level(&e, current);
     return e.has_result || !e.has_failure;
 }
 
@@ -98,9 +98,10 @@ static void add_level(const struct state *s, struct alerted *g, enum kap_level l
 }
 
 /* Whether an event with an unchanged level has to be repeated. */
-static bool is_expired(const struct kap_node *n, const struct config *c, const struct alerted *g, int64_t time_ns)
+static bool is_expired(const struct kap_node *n, const struct state *s, const struct alerted *g, int64_t time_ns)
 {
-    return c->max_silence_ns != 0 &&
+    const struct config *c = s->cfg;
+    return c->max_silence_ns != 0 && (!c->from_labels || s->updated_ns > g->last_ns) &&
            (time_ns - g->last_ns >= c->max_silence_ns || kap_was_ahead(n, g->last_ns, time_ns));
 }
 
@@ -433,7 +434,7 @@ bool alert_stays_silent(const struct kap_node *n, const struct state *s, const s
     const bool may_be_ended = s->ends && g->ends != *s->ends;
     return s->changes_only && !s->cfg->use_flapping && !s->partial.span_ns && !of->has_others &&
            of->event_level == alert_current_level(of) && of->event_level != KAP_LEVEL_OK && !may_be_ended &&
-           !is_expired(n, s->cfg, g, time_ns) && !kap_node_recovers(n);
+           !is_expired(n, s, g, time_ns) && !kap_node_recovers(n);
 }
 
 /* An event has to be sent if the level differs from that of the latest event. This may not be the level of the previous
@@ -446,7 +447,7 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
     v->previous = (enum kap_level)of->event_level;
     alert_note_level(s, g, v->level, v->time_ns);
     const bool is_news = v->level != of->event_level, is_ok = v->level == KAP_LEVEL_OK;
-    if (!is_news && (is_ok || (s->changes_only && !is_expired(n, s->cfg, g, v->time_ns))))
+    if (!is_news && (is_ok || (s->changes_only && !is_expired(n, s, g, v->time_ns))))
         return false;
     if (s->cfg->use_flapping && g->flapping && !(is_batch && is_ok)) /* the end of a batch's alert is always sent */
         return false;
@@ -514,7 +515,7 @@ bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_gr
     struct state *s = state;
     const struct kap_services *sv = kap_node_services(n);
     const int64_t last_ns = gs ? find_last_open(s, gs, kg) : INT64_MIN;
-    if (sv->alert_end_group) {
+    if (sv->alert_end_group && !s->cfg->from_labels) { /* A rule ends its alerts by points. */
         if (!s->compiled)
             alert_make_ready(n, s);
         const struct kap_alert_of who = alert_of(n, s, kg, KAP_STR(""));

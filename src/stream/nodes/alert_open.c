@@ -92,6 +92,7 @@ void alert_close(struct kap_node *n, void *state)
     kap_free(s->ids); /* the groups have freed their IDs */
     kap_field_buf_done(&s->fields);
     kap_tag_buf_done(&s->tags);
+    kap_buf_done(&s->labels_id);
     kap_free(s->anonymous);
 }
 

@@ -181,8 +181,8 @@ static void describe_node(const struct kap_graph_node *node, struct kap_str task
         describe_query(node->config, source, filter);
     else if (node->type == &kap_node_stats)
         kap_buf_adds(source, "stats");
-    else if (node->nparents > 1 || node->type == &kap_node_query_flux) /* The name is not known, and equals no other. */
-        kap_buf_addf(source, "%.*s:%s", KAP_STR_ARG(task), node->name);
+    else if (node->nparents > 1 || node->type == &kap_node_query_flux || node->type == &kap_node_query_prom)
+        kap_buf_addf(source, "%.*s:%s", KAP_STR_ARG(task), node->name); /* An unknown name equals no other. */
 }
 
 /* The order of the tags does not matter. The tags of * depend on the measurement. */

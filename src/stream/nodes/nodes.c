@@ -55,6 +55,8 @@ const struct kap_node_type *const kap_node_types[] = {
     &kap_node_ec2_autoscale,
     &kap_node_query,
     &kap_node_query_flux,
+    &kap_node_query_prom,
+    &kap_node_rule,
     &kap_node_http_post,
     &kap_node_sideload,
     &kap_node_noop,

@@ -390,6 +390,8 @@ void kap_shard_block(struct kap_shard *s, struct kap_node *to, const struct kap_
     }
     if (kap_node_admit_group(to, g))
         kap_shard_batch(s, to, &batch);
+    else
+        s->doubt_until_ns = KAP_MAX(s->doubt_until_ns, b->time_ns);
     for (size_t i = 0; i < b->n; i++)
         b->points[i].group = NULL;
     kap_group_unref(s->groups, g);
@@ -404,14 +406,22 @@ void kap_shard_barrier(struct kap_shard *s, struct kap_node *to, const struct ka
     leave(s);
 }
 
+static void deliver_answered(struct kap_shard *s, struct kap_node *n, int64_t time_ns)
+{
+    if (!n->run->answered)
+        return;
+    enter(s);
+    n->run->answered(n, n->state, time_ns);
+    leave(s);
+}
+
 void kap_shard_answered(struct kap_shard *s, struct kap_node *query, int64_t time_ns)
 {
     kap_counter_add(&query->answers, 1);
-    if (!query->run->answered)
-        return;
-    enter(s);
-    query->run->answered(query, query->state, time_ns);
-    leave(s);
+    deliver_answered(s, query, time_ns);
+    for (size_t i = 0; i < query->nout; i++)
+        deliver_answered(s, query->out[i].to, time_ns);
+    s->doubt_until_ns = 0;
 }
 
 void kap_shard_progress(struct kap_shard *s, struct kap_node *from, const struct kap_progress *p)

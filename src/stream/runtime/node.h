@@ -85,6 +85,7 @@ struct kap_node_reach {
     int64_t partial_results;            /* or so many of them for each group */
     bool unlimited;                     /* all points that ever came: it cannot be filled */
     bool has_history;                   /* it has earlier messages in its state, and is not filled with them */
+    bool asks_for_checkpoints;          /* by kap_shard.wants_checkpoint, so it needs none after each query */
     const struct kap_graph_node *after; /* a node that is no parent, and whose needs come first; NULL: none */
 };
 
@@ -157,7 +158,7 @@ struct kap_node_run {
     /* A finite stream (replay) has ended on parent `in`: emit what is held back. The run time passes it on when all
      * parents are done. */
     void (*finish)(struct kap_node *n, void *state, int in);
-    /* The node queries, and has been given all batches of a successful response. `time_ns` is that of batches without a time of
+    /* The node or its parent queries, and has been given all batches of a successful response. `time_ns` is that of batches without a time of
      * their own. */
     void (*answered)(struct kap_node *n, void *state, int64_t time_ns);
     /* The task is being stopped: wait for what others still make of the messages that they were given, and emit it. What the

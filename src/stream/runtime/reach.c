@@ -153,6 +153,8 @@ bool kap_graph_depends_on_past(const struct kap_graph *g)
         if (g->nodes[i]->nparents > 1) /* It holds the messages of the parent that is ahead. */
             return true;
         const struct kap_node_reach own = own_reach(g->nodes[i]);
+        if (own.asks_for_checkpoints)
+            continue;
         if (own.ns || own.points || own.unlimited || own.has_history || lasting_functions(g->nodes[i]).has_state)
             return true;
     }

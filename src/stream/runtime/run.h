@@ -122,6 +122,8 @@ struct kap_shard {
     int64_t complete_after_ns; /* see kap_node_gets_input_since(); 0: there is no such time */
     int64_t queried_ns;        /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */
     int64_t tick_ns;           /* of a batch task: that of the answer which it processes; 0: there is none */
+    int64_t doubt_until_ns;    /* during an answer: up to this time of the data, answers may lack series */
+    bool wants_checkpoint;     /* The present answer has changed a state that must survive a crash. */
     unsigned answers;          /* of a batch task: those that it has had only a part of so far */
     _Atomic bool has_replicas; /* see kap_node_has_replicas(); of the first */
     bool continues_replica;    /* see kap_node_continues_replica(); of the first */

@@ -83,6 +83,9 @@ struct kap_services {
     bool (*alert_is_inhibited)(void *ctx, const struct kap_event *ev);
     void (*alert_end_group)(void *ctx, const struct kap_alert_of *who, int64_t last_ns);
     const _Atomic uint32_t *alert_ends;
+    /* See kap_topics_visit_open_alerts(). NULL: the run continues no alerts. */
+    void (*alert_each_open)(void *ctx, struct kap_str task, struct kap_str name,
+                            void (*fn)(void *arg, const struct kap_event *ev, bool is_own), void *arg);
     /* A worker begins and ends a message: what it collects in between may be handed over together. May be NULL. */
     void (*alert_bundle)(void *ctx, bool open);
     /* The number of handlers that the configuration adds to an alert node, and whether it limits the node to

@@ -1,14 +1,15 @@
-/* What batch rules ask InfluxDB, at each time at which they would have. Rules that ask the same share the answer. */
+/* What batch rules ask their stores, at each time at which they would have. Rules that ask the same share the answer. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
 #include "inputs/batch/source.h"
-#include "stream/nodes/query_flux.h"
 #include "stream/runtime/reach.h"
 
-#define QUERIES_MAX 1500 /* of a rule within the range, and of a node before it */
+#define QUERIES_MAX 1500           /* of a rule within the range, and of a node before it */
+#define PROMETHEUS_TICKS_MAX 50000 /* the same for queryProm, whose ticks share range queries: a week at 15 s fits */
+#define PROGRESS_TICKS 100
 
 struct asker { /* a query node of a rule */
     struct kap_batch_source *source;
@@ -34,16 +35,25 @@ static void move_on(const struct asking *a, struct asker *k, int64_t after_ns)
                k->next_ns - kap_batch_source_offset(k->source) > b->now_ns;
 }
 
+static int get_most_ticks(const struct asking *a)
+{
+    for (size_t i = 0; i < a->n; i++)
+        if (!kap_batch_source_get_prometheus(a->v[i].source))
+            return QUERIES_MAX;
+    return PROMETHEUS_TICKS_MAX;
+}
+
 static bool has_too_many(const struct asking *a, int64_t from_ns)
 {
-    size_t n = 0;
+    const int most = get_most_ticks(a);
+    int n = 0;
     for (size_t i = 0; i < a->n; i++) {
         struct asker k = a->v[i];
         if (i > 0 && k.rule != a->v[i - 1].rule)
             n = 0;
         k.ended = !kap_batch_source_due(k.source, from_ns, from_ns, &k.next_ns) || k.next_ns >= a->feed->b->to_ns;
         for (; !k.ended; move_on(a, &k, k.next_ns))
-            if (++n > QUERIES_MAX)
+            if (++n > most)
                 return true;
     }
     return false;
@@ -62,7 +72,7 @@ static void shorten(const struct asking *a)
     }
     b->from_ns = KAP_MIN(kap_time_truncate(late_ns + KAP_S - 1, KAP_S), b->to_ns - 1);
     kap_feed_note(a->feed, 0, "range", "it was shortened, as a backtest sends %d queries of a rule at most",
-                  QUERIES_MAX);
+                  get_most_ticks(a));
 }
 
 /* What the nodes need before the range. A query with an offset reads that much of the past itself. */
@@ -86,10 +96,11 @@ static int64_t start_of(const struct asking *a, const struct asker *k)
         return from_ns;
     const int64_t step_ns = second_ns - first_ns, steps = reach_ns / step_ns + (reach_ns % step_ns > 0);
     const struct kap_graph_node *node = kap_batch_source_node(k->source);
-    if (steps > QUERIES_MAX && k->rule == 0)
+    const int most = get_most_ticks(a);
+    if (steps > most && k->rule == 0)
         kap_feed_note(a->feed, node->line, node->type->name,
-                      "the nodes below need more than the %d queries that were sent before the range", QUERIES_MAX);
-    const bool overflows = __builtin_mul_overflow(KAP_MIN(steps, QUERIES_MAX) + 1, step_ns, &lead_ns) ||
+                      "the nodes below need more than the %d queries that were sent before the range", most);
+    const bool overflows = __builtin_mul_overflow(KAP_MIN(steps, most) + 1, step_ns, &lead_ns) ||
                            __builtin_sub_overflow(from_ns, lead_ns, &start_ns);
     return overflows ? from_ns : start_ns;
 }
@@ -137,18 +148,12 @@ static enum kap_status keep_block(void *ctx, struct kap_block *b, struct kap_err
     return KAP_OK;
 }
 
-static struct kap_str cluster_of(const struct kap_graph_node *node)
-{
-    return node->type == &kap_node_query ? ((const struct kap_query *)node->config)->cluster
-                                         : ((const struct kap_query_flux *)node->config)->cluster;
-}
-
 /* Whom it asks, and what. The offset determines now() in Flux. */
-static void write_question(const struct asker *k, struct kap_buf *to)
+static void write_question(const struct asking *a, const struct asker *k, struct kap_buf *to)
 {
     kap_buf_reset(to);
-    kap_buf_addf(to, "%.*s\n%lld\n", KAP_STR_ARG(cluster_of(kap_batch_source_node(k->source))),
-                 (long long)kap_batch_source_offset(k->source));
+    (void)kap_batch_source_name_store(kap_batch_source_node(k->source), a->feed->b->influxdb, to);
+    kap_buf_addf(to, "\n%lld\n", (long long)kap_batch_source_offset(k->source));
     (void)kap_batch_source_text(k->source, k->next_ns, to);
 }
 
@@ -157,10 +162,10 @@ static enum kap_status blame(const struct asking *a, const struct asker *k, stru
     const struct kap_backtest *b = a->feed->b;
     const struct kap_graph_node *node = kap_batch_source_node(k->source);
     KAP_AUTO_BUF struct kap_buf name = { 0 }, time = { 0 };
-    if (!kap_influxdb_name(b->influxdb, cluster_of(node), &name))
+    if (!kap_batch_source_name_store(node, b->influxdb, &name))
         return KAP_ENOTFOUND; /* the message says that there is no such InfluxDB */
     kap_time_format(&time, k->next_ns, KAP_STR("2006-01-02T15:04:05Z"));
-    return kap_wrap(err, "InfluxDB %s: the query of %.*s, line %d, at %s", name.p,
+    return kap_wrap(err, "%s: the query of %.*s, line %d, at %s", name.p,
                     KAP_STR_ARG(b->scripts[k->rule < b->nscripts ? k->rule : 0].name), node->line, time.p);
 }
 
@@ -169,10 +174,10 @@ static enum kap_status ask(struct asking *a, const struct asker *k, struct kap_e
     const struct kap_backtest *b = a->feed->b;
     if (k->next_ns > b->from_ns)
         KAP_TRY(kap_feed_enter(a->feed, err));
-    write_question(k, &a->question);
+    write_question(a, k, &a->question);
     a->asked += a->feed->counts;
     drop_blocks(a);
-    struct kap_batch_request request = { .cancel = b->cancel };
+    struct kap_batch_request request = { .cancel = b->cancel, .last_tick_ns = b->to_ns };
     if (kap_batch_source_ask(k->source, b->influxdb, k->next_ns, &request, keep_block, a, err) != KAP_OK)
         return blame(a, k, err);
     uint64_t points = 0;
@@ -181,7 +186,7 @@ static enum kap_status ask(struct asking *a, const struct asker *k, struct kap_e
         points += a->blocks[i]->n;
     }
     kap_feed_count(a->feed, k->next_ns, points);
-    if (b->progress)
+    if (b->progress && (a->asked < QUERIES_MAX || a->asked % PROGRESS_TICKS == 0))
         b->progress(b->ctx, k->next_ns, a->feed->points);
     return KAP_OK;
 }
@@ -213,7 +218,7 @@ static enum kap_status run(struct asking *a, struct kap_error *err)
             struct asker *other = &a->v[i];
             if (other->ended || other->next_ns != now_ns)
                 continue;
-            write_question(other, &a->other);
+            write_question(a, other, &a->other);
             if (!kap_str_eq(kap_buf_str(&a->other), kap_buf_str(&a->question)))
                 continue;
             KAP_TRY(answer(a, other, err));

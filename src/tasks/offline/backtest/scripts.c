@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "stream/nodes/from.h"
+#include "stream/nodes/query_prom.h"
 
 /* --- vars --- */
 
@@ -60,10 +61,11 @@ static enum kap_status check_graph(const struct kap_backtest *b, const struct ka
 {
     for (size_t i = 0; i < g->n; i++)
         KAP_TRY(check_node(g->nodes[i], err));
-    return !b->data && g->ndbrps == 0 ? kap_fail(err, KAP_EINVAL,
-                                                 "it is not known which database the rule reads: begin the script with "
-                                                 "dbrp \"DATABASE\".\"POLICY\"")
-                                      : KAP_OK;
+    return !b->data && g->ndbrps == 0 && kap_graph_needs_dbrp(g)
+               ? kap_fail(err, KAP_EINVAL,
+                          "it is not known which database the rule reads: begin the script with "
+                          "dbrp \"DATABASE\".\"POLICY\"")
+               : KAP_OK;
 }
 
 /* If neither the script nor its definition names databases, from() may. */

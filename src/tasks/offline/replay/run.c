@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "stream/nodes/query_prom.h"
 #include "stream/runtime/rig.h"
 #include "stream/runtime/run.h"
 #include "inputs/batch/source.h"
@@ -25,10 +26,10 @@ struct run {
     const struct kap_services *real;
     struct kap_rig *rig;
     bool recording_time, real_clock, started;
-    int64_t zero_ns;      /* when it began */
-    int64_t shift_ns;     /* from the data's time to that of the replay */
-    struct text *topics;  /* to be closed when their events are delivered */
-    const char **queries; /* names of the query nodes, in the order of recordings */
+    int64_t zero_ns;                       /* when it began */
+    int64_t shift_ns;                      /* from the data's time to that of the replay */
+    struct text *topics;                   /* to be closed when their events are delivered */
+    const struct kap_graph_node **queries; /* in the order of recordings */
     size_t nqueries;
     int64_t batch_ns;     /* of the batch before */
     int64_t published_ns; /* when httpOut nodes were last asked for their results; monotonic */
@@ -161,7 +162,7 @@ static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *
 
 /* One by one: a service that is not named here would get the wrong context. A new member of struct kap_services
  * must be thought about here, and then counted. */
-_Static_assert(sizeof(struct kap_services) == 37 * sizeof(void *), "name the new service in set_services()");
+_Static_assert(sizeof(struct kap_services) == 38 * sizeof(void *), "name the new service in set_services()");
 static void set_services(struct run *r)
 {
     const struct kap_services *real = r->real;
@@ -294,11 +295,30 @@ static void shift_points(struct run *r, struct kap_block *b)
         b->points[i].time_ns += r->shift_ns;
 }
 
+/* All batches of a response of queryProm have one time, and one without a name follows them. */
+static enum kap_status feed_prometheus(struct run *r, const char *node, struct kap_block *b, struct kap_error *err)
+{
+    const int64_t data_ns = b->time_ns;
+    KAP_TRY(begin(r, data_ns, err));
+    if (!r->recording_time) {
+        shift_points(r, b);
+        b->time_ns += r->shift_ns;
+    }
+    KAP_TRY(come_to(r, data_ns, b->time_ns, err));
+    if (b->name->n)
+        kap_rig_block(r->rig, node, b);
+    else
+        kap_rig_answered(r->rig, node, b->time_ns);
+    return kap_rig_settle(r->rig, err);
+}
+
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
     struct run *r = ctx;
     if (query >= r->nqueries)
         return wrong_number(r, query + 1, err);
+    if (r->queries[query]->type == &kap_node_query_prom && b->has_time)
+        return feed_prometheus(r, r->queries[query]->name, b, err);
     if (b->n == 0) {
         b->time_ns = b->has_time ? b->time_ns : r->batch_ns;
         KAP_TRY(begin(r, b->time_ns, err));
@@ -313,7 +333,7 @@ static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, 
         KAP_TRY(come_to(r, last_data_ns, b->time_ns, err));
     }
     r->batch_ns = b->time_ns;
-    kap_rig_block(r->rig, r->queries[query], b);
+    kap_rig_block(r->rig, r->queries[query]->name, b);
     return kap_rig_settle(r->rig, err);
 }
 
@@ -362,14 +382,6 @@ static enum kap_status play(struct run *r, struct kap_error *err)
                      : kap_query_points(job, rq->query, rq->cluster, &points, err);
     default: return play_recording(r, batch, err);
     }
-}
-
-static void find_queries(struct run *r)
-{
-    KAP_AUTO_FREE const struct kap_graph_node **nodes = kap_batch_source_nodes(r->job->task.graph, &r->nqueries);
-    r->queries = KAP_ARRAY(const char *, r->nqueries + 1);
-    for (size_t i = 0; i < r->nqueries; i++)
-        r->queries[i] = nodes[i]->name;
 }
 
 static void take_stats(const struct run *r, struct kap_buf *out)
@@ -421,7 +433,7 @@ enum kap_status kap_job_replay(struct kap_job *job, struct kap_buf *stats, struc
     r->real_clock = job->replay.real_clock;
     r->zero_ns = kap_clock_wall(job->owner->opt.clock);
     set_services(r);
-    find_queries(r);
+    r->queries = kap_batch_source_nodes(job->task.graph, &r->nqueries);
     const enum kap_status st = play_to_end(r, stats, err);
     show_rig(r, NULL);
     kap_rig_free(r->rig);

@@ -199,8 +199,12 @@ static enum kap_status ask_tick(struct kap_job *job, const struct ticks *t, stru
 {
     struct handing h = { .sink = sink, .query = (size_t)(k - t->v), .source = k->source, .tick_ns = k->next_ns };
     advance(t, k, k->next_ns);
-    struct kap_batch_request request = { .cancel = &job->cancel };
-    return kap_batch_source_ask(k->source, job->owner->opt.influxdb, h.tick_ns, &request, hand_on, &h, err);
+    struct kap_batch_request request = { .cancel = &job->cancel, .last_tick_ns = t->stop_ns };
+    KAP_TRY(kap_batch_source_ask(k->source, job->owner->opt.influxdb, h.tick_ns, &request, hand_on, &h, err));
+    if (!kap_batch_source_get_prometheus(k->source))
+        return KAP_OK;
+    /* A rule decides at the end of each response, also of an empty one. A batch without a name stands for that end. */
+    return hand_on(&h, kap_block_new(kap_sym_empty, kap_tags_empty, false), err);
 }
 
 static enum kap_status run_ticks(struct kap_job *job, struct ticks *t, bool by_time, const struct kap_batch_sink *sink,

@@ -40,6 +40,20 @@ TEST(the_pause_between_probes_grows_to_ten_seconds)
     }
 }
 
+TEST(a_store_is_down_when_it_still_fails_after_a_pause)
+{
+    struct kap_store_gate g = { 0 };
+    struct kap_store_attempts q[2] = { 0 };
+    make_query(&g, &q[0], KAP_STORE_FAILED, KAP_MINUTE);
+    make_query(&g, &q[1], KAP_STORE_FAILED, KAP_MINUTE + KAP_MS);
+    assert_false(g.is_down);
+    make_query(&g, &q[0], KAP_STORE_FAILED, KAP_MINUTE + KAP_S);
+    assert_true(g.is_down);
+    make_query(&g, &q[1], KAP_STORE_ANSWERED, KAP_MINUTE + KAP_S);
+    make_query(&g, &q[0], KAP_STORE_FAILED, KAP_HOUR);
+    assert_false(g.is_down);
+}
+
 TEST(one_failing_query_pauses_no_store)
 {
     struct kap_store_gate g = { 0 };

@@ -1,0 +1,101 @@
+/* Cuts the responses of range queries into the results of single ticks. */
+#include "inputs/batch/prometheus_pages.h"
+
+#include "base/mem.h"
+
+enum { PAGE_TICKS = 1024, SHRINK_FACTOR = 4 }; /* Prometheus allows 11,000 steps. */
+
+struct kap_prometheus_pages {
+    struct kap_prometheus *client;
+    struct kap_prometheus_result page;
+    size_t *next;             /* for each series of the page: its first point that was not read */
+    int64_t next_ns, last_ns; /* the ticks that the page still has */
+    int64_t ticks;            /* of a page; 1: instant queries are sent */
+};
+
+struct kap_prometheus_pages *kap_prometheus_pages_new(const struct kap_prometheus_store *store)
+{
+    struct kap_prometheus_pages *p = KAP_NEW(struct kap_prometheus_pages);
+    p->client = kap_prometheus_new(store);
+    p->ticks = PAGE_TICKS;
+    return p;
+}
+
+static void drop_page(struct kap_prometheus_pages *p)
+{
+    kap_prometheus_result_done(&p->page);
+    kap_free(KAP_STEAL(p->next));
+}
+
+void kap_prometheus_pages_free(struct kap_prometheus_pages *p)
+{
+    if (!p)
+        return;
+    drop_page(p);
+    kap_prometheus_free(p->client);
+    kap_free(p);
+}
+
+/* The query frontends of Thanos and Mimir may move the steps to multiples of their length. */
+static bool has_steps_of(const struct kap_prometheus_result *page, const struct kap_prometheus_query *q)
+{
+    for (size_t i = 0; i < page->n; i++)
+        for (size_t k = 0; k < page->series[i]->n; k++) {
+            const int64_t time_ns = page->series[i]->points[k].time_ns;
+            if (time_ns < q->time_ns || (time_ns - q->time_ns) % q->step_ns != 0)
+                return false;
+        }
+    return true;
+}
+
+/* A page may be too large or too slow for the store, and a range vector has no range query. So a failure leads to smaller pages,
+ * and at last to an instant query, which reports the error if there still is one. */
+static void fetch_page(struct kap_prometheus_pages *p, struct kap_prometheus_query q)
+{
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    struct kap_error ignored;
+    const int64_t steps = KAP_MAX(q.end_ns - q.time_ns, 0) / q.step_ns;
+    for (drop_page(p); p->ticks > 1; p->ticks /= SHRINK_FACTOR) {
+        p->last_ns = q.end_ns = q.time_ns + KAP_MIN(steps, p->ticks - 1) * q.step_ns;
+        if (kap_prometheus_run_query(p->client, &q, &body, &p->page, &ignored) == KAP_OK &&
+            has_steps_of(&p->page, &q)) {
+            p->next = KAP_ARRAY(size_t, p->page.n + 1);
+            return;
+        }
+        drop_page(p);
+    }
+}
+
+static void cut_tick(struct kap_prometheus_pages *p, int64_t time_ns, struct kap_prometheus_result *ret)
+{
+    *ret = (struct kap_prometheus_result){ .series = KAP_ARRAY(struct kap_block *, p->page.n + 1) };
+    for (size_t i = 0; i < p->page.n; i++) {
+        const struct kap_block *series = p->page.series[i];
+        if (p->next[i] == series->n || series->points[p->next[i]].time_ns != time_ns)
+            continue;
+        const struct kap_point *sample = &series->points[p->next[i]++];
+        struct kap_block *b = ret->series[ret->n++] = kap_block_new(series->name, series->tags, false);
+        kap_block_add(b, time_ns, NULL, sample->fields, sample->nfields);
+    }
+}
+
+enum kap_status kap_prometheus_pages_read_tick(struct kap_prometheus_pages *p, const struct kap_prometheus_query *q,
+                                               struct kap_prometheus_result *ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    struct kap_prometheus_query tick = *q;
+    tick.time_ns -= tick.time_ns % KAP_MS;
+    /* `@ start()` and `@ end()` would mean the ends of the page. */
+    if (q->step_ns % KAP_MS != 0 || memmem(q->expression.p, q->expression.n, "start()", 7) ||
+        memmem(q->expression.p, q->expression.n, "end()", 5))
+        p->ticks = 1;
+    if (!p->next || tick.time_ns != p->next_ns || tick.time_ns > p->last_ns)
+        fetch_page(p, tick);
+    p->next_ns = tick.time_ns + q->step_ns;
+    if (p->next) {
+        cut_tick(p, tick.time_ns, ret);
+        return KAP_OK;
+    }
+    tick.step_ns = 0;
+    return kap_prometheus_run_query(p->client, &tick, &body, ret, err);
+}

@@ -1,0 +1,190 @@
+/* Requests to /api/v1/query and /api/v1/query_range over libcurl. */
+#include "net/prometheus/client.h"
+
+#include "base/blocked.h"
+#include "base/http.h"
+#include "base/lock.h"
+#include "base/mem.h"
+#include "base/percent.h"
+#include "base/size.h"
+#include "base/url.h"
+
+#include <assert.h>
+#include <stdatomic.h>
+
+struct kap_prometheus {
+    const struct kap_prometheus_store *store;
+    struct curl_slist *headers;
+    uint64_t max_bytes;
+    _Atomic size_t url; /* the one that has answered last */
+    kap_mutex lock;     /* Protects the idle handles. There are as many as queries have run at a time. */
+    CURL **idle;
+    size_t nidle, idle_cap;
+};
+
+static void add_header(struct kap_prometheus *p, const char *name, const char *prefix, struct kap_str value)
+{
+    KAP_AUTO_FREE char *line = kap_asprintf("%s: %s%.*s", name, prefix, KAP_STR_ARG(value));
+    p->headers = kap_http_header(p->headers, line);
+}
+
+struct kap_prometheus *kap_prometheus_new(const struct kap_prometheus_store *store)
+{
+    struct kap_prometheus *p = KAP_NEW(struct kap_prometheus);
+    assert(store->urls.n > 0);
+    p->store = store;
+    (void)kap_size_parse(store->max_response_size, &p->max_bytes); /* The configuration has checked it. */
+    p->headers = curl_slist_append(NULL, "Expect:");
+    if (store->token.n)
+        add_header(p, "Authorization", "Bearer ", store->token);
+    for (size_t i = 0; i < store->headers.n; i += 2)
+        add_header(p, store->headers.v[i].p, "", store->headers.v[i + 1]);
+    kap_mutex_init(&p->lock, "prometheus");
+    return p;
+}
+
+void kap_prometheus_free(struct kap_prometheus *p)
+{
+    if (!p)
+        return;
+    while (p->nidle)
+        curl_easy_cleanup(p->idle[--p->nidle]);
+    kap_free((void *)p->idle);
+    curl_slist_free_all(p->headers);
+    kap_mutex_destroy(&p->lock);
+    kap_free(p);
+}
+
+static CURL *take_handle(struct kap_prometheus *p)
+{
+    kap_lock(&p->lock);
+    CURL *h = p->nidle ? p->idle[--p->nidle] : NULL;
+    kap_unlock(&p->lock);
+    return h ? h : curl_easy_init();
+}
+
+static void return_handle(struct kap_prometheus *p, CURL *h)
+{
+    curl_easy_reset(h); /* It keeps its connections. */
+    kap_lock(&p->lock);
+    KAP_GROW(p->idle, p->idle_cap, p->nidle + 1);
+    p->idle[p->nidle++] = h;
+    kap_unlock(&p->lock);
+}
+
+/* --- one request --- */
+
+struct request {
+    const struct kap_prometheus_query *query;
+    struct kap_str form;
+    struct kap_buf *body;
+    uint64_t max_bytes;
+    bool is_too_large;
+    char why[CURL_ERROR_SIZE];
+};
+
+static size_t keep_piece(char *piece, size_t size, size_t n, void *request)
+{
+    struct request *r = request;
+    r->is_too_large = r->body->n + size * n > r->max_bytes;
+    if (r->is_too_large)
+        return 0;
+    kap_buf_addn(r->body, piece, size * n);
+    return size * n;
+}
+
+static void add_seconds(struct kap_buf *form, const char *name, int64_t ns)
+{
+    const long long ms = ns / KAP_MS;
+    kap_buf_addf(form, "&%s=%s%lld.%03lld", name, ms < 0 ? "-" : "", llabs(ms) / 1000, llabs(ms) % 1000);
+}
+
+/* Thanos and VictoriaMetrics each have a parameter against partial responses. The cache of the latter would move the steps. */
+static void write_form(const struct kap_prometheus_query *q, struct kap_buf *form)
+{
+    kap_buf_adds(form, "partial_response=false&deny_partial_response=1&query=");
+    kap_url_escape(form, q->expression);
+    add_seconds(form, q->step_ns ? "start" : "time", q->time_ns);
+    if (q->step_ns == 0)
+        return;
+    add_seconds(form, "end", q->end_ns);
+    add_seconds(form, "step", q->step_ns);
+    kap_buf_adds(form, "&nocache=1");
+}
+
+/* The path goes before the parameters that `base` may have. */
+static void set_url(CURL *h, struct kap_str base, bool is_range)
+{
+    const struct kap_url parts = kap_url_split(base);
+    const struct kap_str tail = kap_strn(parts.rest.p + parts.path.n, parts.rest.n - parts.path.n);
+    base.n -= tail.n;
+    while (kap_str_has_suffix(base, KAP_STR("/")))
+        base.n--;
+    KAP_AUTO_FREE char *url = kap_asprintf("%.*s/api/v1/query%s%.*s", KAP_STR_ARG(base), is_range ? "_range" : "",
+                                           KAP_STR_ARG(tail));
+    kap_http_url(h, kap_str(url));
+}
+
+static void set_options(CURL *h, const struct kap_prometheus *p, struct request *r)
+{
+    const struct kap_prometheus_store *s = p->store;
+    kap_http_set_up(h, (struct kap_http_tls){ s->ssl_ca.p, s->ssl_cert.p, s->ssl_key.p, s->insecure_skip_verify });
+    kap_http_follow(h);
+    kap_http_limit_silence(h);
+    if (s->username.n) {
+        curl_easy_setopt(h, CURLOPT_USERNAME, s->username.p);
+        curl_easy_setopt(h, CURLOPT_PASSWORD, s->password.p);
+    }
+    /* The response to an alerting rule is small, and compressing it would cost the store more than the query. */
+    if (r->query->step_ns)
+        curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
+    curl_easy_setopt(h, CURLOPT_HTTPHEADER, p->headers);
+    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(s->timeout_ns / KAP_MS));
+    curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->form.n);
+    curl_easy_setopt(h, CURLOPT_POSTFIELDS, r->form.p);
+    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->why);
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep_piece);
+    curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
+}
+
+static enum kap_status ask_url(struct kap_prometheus *p, struct kap_str url, struct request *r,
+                               struct kap_prometheus_result *ret, struct kap_error *err)
+{
+    CURL *h = take_handle(p);
+    long status = 0;
+    if (!h)
+        return kap_fail(err, KAP_EIO, "the HTTP client cannot be set up");
+    kap_buf_reset(r->body);
+    set_options(h, p, r);
+    set_url(h, url, r->query->step_ns != 0);
+    const CURLcode code = kap_http_perform(h, r->query->cancel);
+    curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
+    return_handle(p, h);
+    if (r->is_too_large)
+        return kap_fail(err, KAP_ELIMIT, "the response is larger than max-response-size = \"%.*s\" of [[prometheus]]",
+                        KAP_STR_ARG(p->store->max_response_size));
+    if (code != CURLE_OK)
+        return kap_fail(err, KAP_EIO, "%s", kap_blocked_problem(code, r->why));
+    if (status == 200)
+        return kap_prometheus_read_result(kap_buf_str(r->body), ret, err);
+    (void)kap_prometheus_read_refusal(status, kap_buf_str(r->body), err);
+    return status == 400 || status == 422 ? KAP_EINVAL : KAP_EIO;
+}
+
+enum kap_status kap_prometheus_run_query(struct kap_prometheus *p, const struct kap_prometheus_query *q,
+                                         struct kap_buf *body, struct kap_prometheus_result *ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf form = { 0 };
+    const struct kap_strings urls = p->store->urls;
+    const size_t first = atomic_load(&p->url);
+    enum kap_status st = KAP_EIO;
+    *ret = (struct kap_prometheus_result){ 0 };
+    write_form(q, &form);
+    for (size_t i = 0; i < urls.n && st == KAP_EIO; i++) {
+        struct request r = { .query = q, .form = kap_buf_str(&form), .body = body, .max_bytes = p->max_bytes };
+        st = ask_url(p, kap_str_trim(urls.v[(first + i) % urls.n]), &r, ret, err);
+        if (st == KAP_OK && i > 0)
+            atomic_store(&p->url, (first + i) % urls.n);
+    }
+    return st;
+}

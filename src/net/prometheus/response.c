@@ -1,0 +1,155 @@
+/* Turns the JSON of Prometheus' query API into blocks. */
+#include "net/prometheus/response.h"
+
+#include "base/http.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "base/number.h"
+#include "lang/pipeline/prometheus_store.h"
+
+#include <math.h>
+
+#define TIME_MAX_S 9e9 /* fits into nanoseconds */
+#define REASON_BYTES ((size_t)200)
+
+static bool parse_value(struct kap_str text, double *ret)
+{
+    if (kap_str_is(text, "NaN"))
+        *ret = NAN;
+    else if (kap_str_is(text, "+Inf") || kap_str_is(text, "Inf") || kap_str_is(text, "-Inf"))
+        *ret = text.p[0] == '-' ? -INFINITY : INFINITY;
+    else
+        return kap_number_parse(text.p, text.n, ret);
+    return true;
+}
+
+/* [1700000000.5, "1"] or [1700000000.5, {"count": "1", ..}] */
+static bool add_sample(struct kap_block *b, const json_t *sample)
+{
+    const json_t *time = json_array_get(sample, 0), *value = json_array_get(sample, 1);
+    struct kap_field field = { kap_sym_c("value"), kap_value_f(0) };
+    if (!json_is_number(time) || fabs(json_number_value(time)) > TIME_MAX_S ||
+        !parse_value(json_is_object(value) ? kap_json_get_str(value, "count") : kap_json_text(value), &field.v.f))
+        return false;
+    kap_block_add(b, llround(json_number_value(time) * 1000) * KAP_MS, NULL, &field, 1);
+    return true;
+}
+
+static int compare_times(const void *a, const void *b)
+{
+    const struct kap_point *x = a, *y = b;
+    return x->time_ns < y->time_ns ? -1 : x->time_ns > y->time_ns;
+}
+
+static bool add_samples(struct kap_block *b, const json_t *series, bool is_matrix)
+{
+    if (!is_matrix)
+        return add_sample(b, json_object_get(series, json_object_get(series, "value") ? "value" : "histogram"));
+    const json_t *lists[] = { json_object_get(series, "values"), json_object_get(series, "histograms") };
+    for (size_t k = 0; k < KAP_COUNT(lists); k++)
+        for (size_t i = 0; i < json_array_size(lists[k]); i++)
+            if (!add_sample(b, json_array_get(lists[k], i)))
+                return false;
+    if (b->n && lists[1])
+        qsort(b->points, b->n, sizeof *b->points, compare_times);
+    return b->n > 0;
+}
+
+/* An empty label is no label. NULL: a label is no text. */
+static struct kap_block *new_series(json_t *labels)
+{
+    KAP_AUTO_FREE struct kap_tag *v = KAP_ARRAY(struct kap_tag, json_object_size(labels) + 1);
+    const struct kap_str name = kap_json_get_str(labels, "__name__");
+    const char *key;
+    json_t *value;
+    size_t n = 0;
+    json_object_foreach(labels, key, value)
+    {
+        if (!json_is_string(value))
+            return NULL;
+        if (json_string_length(value) && strcmp(key, "__name__") != 0)
+            v[n++] = (struct kap_tag){ kap_sym_c(key), kap_json_text(value) };
+    }
+    const struct kap_tags *tags = kap_tags_new(v, n);
+    struct kap_block *b = kap_block_new(name.n ? kap_sym(name) : kap_sym_c(KAP_PROMETHEUS_NAME), tags, false);
+    kap_tags_unref(tags);
+    return b;
+}
+
+static enum kap_status read_data(const json_t *data, struct kap_prometheus_result *r, struct kap_error *err)
+{
+    const struct kap_str type = kap_json_get_str(data, "resultType");
+    const json_t *result = json_object_get(data, "result");
+    const bool is_scalar = kap_str_is(type, "scalar");
+    r->is_matrix = kap_str_is(type, "matrix");
+    if (!is_scalar && !r->is_matrix && !kap_str_is(type, "vector"))
+        return kap_fail(err, KAP_EINVAL, "the result has the type \"%s\", and no series", type.p);
+    if (!json_is_array(result) && !json_is_null(result)) /* Go writes null for an empty list. */
+        return kap_fail(err, KAP_EINVAL, "the response has no result");
+    const size_t n = is_scalar ? 1 : json_array_size(result);
+    r->series = KAP_ARRAY(struct kap_block *, n + 1);
+    while (r->n < n) {
+        const json_t *series = json_array_get(result, r->n);
+        struct kap_block *b = r->series[r->n++] = new_series(json_object_get(series, "metric"));
+        if (!b || !(is_scalar ? add_sample(b, result) : add_samples(b, series, r->is_matrix)))
+            return kap_fail(err, KAP_EINVAL, "series %zu of the response cannot be read", r->n);
+    }
+    return KAP_OK;
+}
+
+/* Prometheus and Thanos report a source that has failed as a warning. Remarks on the expression begin with "PromQL". */
+static enum kap_status check_complete(const json_t *response, struct kap_error *err)
+{
+    const json_t *warnings = json_object_get(response, "warnings");
+    if (json_is_true(json_object_get(response, "isPartial")))
+        return kap_fail(err, KAP_EIO, "the response is partial");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const struct kap_str text = kap_json_text(json_array_get(warnings, i));
+        if (!kap_str_has_prefix(text, KAP_STR("PromQL ")))
+            return kap_fail(err, KAP_EIO, "the response is partial: %s", text.p);
+    }
+    return KAP_OK;
+}
+
+enum kap_status kap_prometheus_read_result(struct kap_str body, struct kap_prometheus_result *ret,
+                                           struct kap_error *err)
+{
+    json_t *response = NULL;
+    *ret = (struct kap_prometheus_result){ 0 };
+    if (kap_http_is_page(body))
+        return kap_fail(err, KAP_EIO, "the response is a web page: %.*s", KAP_STR_ARG(kap_http_words(body)));
+    if (kap_json_read(body, &response, err) != KAP_OK) {
+        (void)kap_wrap(err, "the response is no JSON");
+        return KAP_EIO;
+    }
+    enum kap_status st = kap_str_is(kap_json_get_str(response, "status"), "success")
+                             ? check_complete(response, err)
+                             : kap_prometheus_read_refusal(200, body, err);
+    if (st == KAP_OK)
+        st = read_data(json_object_get(response, "data"), ret, err);
+    if (st != KAP_OK)
+        kap_prometheus_result_done(ret);
+    json_decref(response);
+    return st;
+}
+
+void kap_prometheus_result_done(struct kap_prometheus_result *r)
+{
+    for (size_t i = 0; i < r->n; i++)
+        kap_block_free(r->series[i]);
+    kap_free((void *)r->series);
+    *r = (struct kap_prometheus_result){ 0 };
+}
+
+enum kap_status kap_prometheus_read_refusal(long status, struct kap_str body, struct kap_error *err)
+{
+    json_t *response = json_loadb(body.p, body.n, 0, NULL);
+    struct kap_str why = kap_json_get_str(response, "error");
+    if (why.n == 0) {
+        why = kap_str_trim(kap_http_words(body));
+        why.n = KAP_MIN(why.n, REASON_BYTES);
+    }
+    (void)kap_fail(err, KAP_EINVAL, "HTTP status %ld%s%.*s", status, why.n ? ": " : "", KAP_STR_ARG(why));
+    json_decref(response);
+    return KAP_EINVAL;
+}

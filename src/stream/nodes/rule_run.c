@@ -1,0 +1,382 @@
+/* The pending and firing alerts of a rule. The node collects the series of a response, and decides when that is complete:
+ *
+ *   a label set is new                        it is pending
+ *   it has been present for `for`             it fires
+ *   it is pending and missing                 it is forgotten
+ *   it fires, missing for `keepFiringFor`     it ends, and its group is deleted
+ *
+ * After an outage of the store a missing series shows nothing, and its alert stays as it is. */
+#include "stream/nodes/rule.h"
+
+#include "alerts/state/labels.h"
+#include "base/mem.h"
+#include "stream/nodes/rule_texts.h"
+#include "stream/runtime/run.h"
+#include "stream/runtime/snapshot.h"
+#include "stream/runtime/util.h"
+
+#include <math.h>
+
+#define SNAPSHOT_VERSION 1
+enum { DEFAULT_LIMIT = 10000 };
+
+struct response {
+    struct kap_map *instances; /* like state.instances; NULL: it has had no series */
+    int64_t time_ns, series;
+    char *repeated; /* the ID of an alert that it has twice; NULL: none */
+};
+
+struct state {
+    const struct kap_rule_config *cfg;
+    struct kap_rule_texts *texts; /* NULL: not needed yet; most rules never have a series */
+    struct kap_map *instances;    /* struct kap_rule_instance by its ID */
+    struct response response;
+    int64_t evaluated_ns;
+    int64_t doubt_until_ns; /* see kap_shard.doubt_until_ns */
+    struct kap_field_buf fields;
+};
+
+/* --- instances --- */
+
+/* Takes the point. */
+static struct kap_rule_instance *new_instance(struct kap_node *n, struct kap_point *p, double value)
+{
+    struct kap_rule_instance *a = KAP_NEW(struct kap_rule_instance);
+    *a = (struct kap_rule_instance){ .point = p, .value = value, .active_ns = p->time_ns, .updated_ns = p->time_ns };
+    kap_node_charge(n, (int64_t)(sizeof *a + kap_point_bytes(p)));
+    return a;
+}
+
+static void free_instance(struct kap_node *n, struct kap_rule_instance *a)
+{
+    if (!a)
+        return;
+    kap_node_charge(n, -(int64_t)(sizeof *a + kap_point_bytes(a->point)));
+    kap_point_free(kap_node_groups(n), a->point);
+    kap_free(a);
+}
+
+static void free_instances(struct kap_node *n, struct kap_map *instances)
+{
+    void *a;
+    for (size_t i = 0; instances && kap_map_next(instances, &i, NULL, &a);)
+        free_instance(n, a);
+    kap_map_free(instances);
+}
+
+static struct kap_str make_id(struct kap_node *n, const struct state *s, const struct kap_tags *labels)
+{
+    KAP_AUTO_BUF struct kap_buf id = { 0 };
+    kap_labels_write_id(s->cfg->name, labels, KAP_STR(""), &id);
+    return kap_arena_str(kap_node_scratch(n), kap_buf_str(&id));
+}
+
+/* Copies a point that has its time, tags and fields, and groups it by all tags. */
+static struct kap_point *complete_point(struct kap_node *n, const struct state *s, struct kap_point p)
+{
+    struct kap_dims dims = { .n = p.tags->n };
+    dims.names = KAP_ARENA_ARRAY(kap_node_scratch(n), const struct kap_sym *, dims.n + 1);
+    for (uint32_t i = 0; i < dims.n; i++)
+        dims.names[i] = p.tags->v[i].key;
+    p.db = p.rp = kap_sym_empty;
+    p.name = kap_sym(s->cfg->name);
+    p.group = kap_groups_get(kap_node_groups(n), &dims, p.name, p.tags);
+    if (kap_tags_eq(p.tags, p.group->tags)) /* Nodes below cache by the address of the tags. */
+        p.tags = p.group->tags;
+    struct kap_point *copy = kap_point_copy(&p);
+    kap_group_unref(kap_node_groups(n), p.group);
+    return copy;
+}
+
+static const struct kap_rule_texts *get_texts(const struct kap_node *n, struct state *s)
+{
+    if (!s->texts)
+        s->texts = kap_rule_texts_new(kap_node_graph(n));
+    return s->texts;
+}
+
+/* --- collecting a response --- */
+
+static void begin_response(struct kap_node *n, struct state *s, int64_t time_ns)
+{
+    free_instances(n, s->response.instances);
+    kap_free(s->response.repeated);
+    s->response = (struct response){ .time_ns = time_ns };
+}
+
+static int64_t get_limit(const struct state *s)
+{
+    return s->cfg->limit ? s->cfg->limit : DEFAULT_LIMIT;
+}
+
+static void begin_series(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+    struct state *s = state;
+    if (b->time_ns != s->response.time_ns)
+        begin_response(n, s, b->time_ns);
+    if (!s->response.instances)
+        s->response.instances = kap_map_new();
+}
+
+static void collect_sample(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    struct state *s = state;
+    struct response *r = &s->response;
+    if (++r->series > get_limit(s) || r->repeated)
+        return;
+    const struct kap_value *v = kap_point_field(p, kap_sym_c("value"));
+    const double value = v && v->type == KAP_FLOAT ? v->f : v && v->type == KAP_INT ? (double)v->i : (double)NAN;
+    struct kap_point alert = { .time_ns = r->time_ns };
+    kap_rule_texts_expand(get_texts(n, s), p, value, kap_node_scratch(n), &alert);
+    const struct kap_str id = make_id(n, s, alert.tags);
+    if (kap_map_get(r->instances, id))
+        r->repeated = kap_strndup(id.p, id.n);
+    else
+        (void)kap_map_put(r->instances, id, new_instance(n, complete_point(n, s, alert), value));
+    kap_tags_unref(alert.tags);
+}
+
+/* Batches and their groups end at this node. */
+static void end_series(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+}
+
+static bool delete_series(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
+{
+    return true;
+}
+
+/* --- alerts that are open when the task starts ---
+ * The alert table may have alerts that the state lacks: the task was disabled, or the server has crashed before its checkpoint. They
+ * fire without a new `for`, and end if they are missing. An alert that Prometheus or another task has opened is only continued. */
+
+static struct kap_rule_instance *restore_instance(struct kap_node *n, struct state *s, const struct kap_event *ev)
+{
+    struct kap_field *fields = KAP_ARENA_ARRAY(kap_node_scratch(n), struct kap_field, ev->nfields + 1);
+    struct kap_point p = { .time_ns = ev->time_ns, .tags = ev->tags, .fields = fields };
+    for (size_t i = 0; i < ev->nfields; i++)
+        if (ev->fields[i].v.type == KAP_STRING && !kap_str_is(kap_sym_str(ev->fields[i].key), KAP_RULE_LINK))
+            fields[p.nfields++] = ev->fields[i];
+    struct kap_rule_instance *a = new_instance(n, complete_point(n, s, p), NAN);
+    if (__builtin_sub_overflow(ev->time_ns - ev->duration_ns, s->cfg->for_ns, &a->active_ns))
+        a->active_ns = ev->time_ns;
+    return a;
+}
+
+static void adopt_alert(void *node, const struct kap_event *ev, bool is_own)
+{
+    struct kap_node *n = node;
+    struct state *s = n->state;
+    const struct kap_str id = make_id(n, s, ev->tags);
+    const bool is_present = s->response.instances && kap_map_get(s->response.instances, id);
+    const int64_t since_ns = ev->time_ns - ev->duration_ns;
+    /* A replica that is ahead may have opened it at a later tick. */
+    if (is_own ? since_ns > s->response.time_ns : !is_present)
+        return;
+    struct kap_rule_instance *a = kap_map_get(s->instances, id);
+    if (!a) {
+        a = restore_instance(n, s, ev);
+        (void)kap_map_put(s->instances, id, a);
+    }
+    n->shard->wants_checkpoint |= !a->is_firing;
+    a->is_firing = true;
+}
+
+/* --- deciding --- */
+
+static void emit_instance(struct kap_node *n, struct state *s, const struct kap_rule_instance *a, bool is_firing)
+{
+    const struct kap_str link = kap_rule_texts_get_link(get_texts(n, s));
+    struct kap_point p = *a->point;
+    kap_field_buf_copy(&s->fields, p.fields, p.nfields);
+    if (link.n && !kap_point_field(&p, kap_sym_c(KAP_RULE_LINK)))
+        kap_field_buf_set(&s->fields, kap_sym_c(KAP_RULE_LINK), kap_value_s(link));
+    kap_field_buf_set(&s->fields, kap_sym_c(KAP_RULE_VALUE), kap_value_f(a->value));
+    kap_field_buf_set(&s->fields, kap_sym_c(KAP_RULE_UPDATED), kap_value_i(a->updated_ns));
+    kap_field_buf_set(&s->fields, kap_sym_c(KAP_RULE_FIRING), kap_value_b(is_firing));
+    p.time_ns = s->response.time_ns;
+    p.fields = s->fields.v;
+    p.nfields = (uint32_t)s->fields.n;
+    kap_emit_point(n, &p);
+}
+
+static bool has_lasted(int64_t since_ns, int64_t time_ns, int64_t ns)
+{
+    return (uint64_t)time_ns - (uint64_t)since_ns >= (uint64_t)ns;
+}
+
+/* False: the alert is over. */
+static bool keep_missing(struct kap_node *n, struct state *s, struct kap_rule_instance *a)
+{
+    const int64_t time_ns = s->response.time_ns;
+    if (s->doubt_until_ns && time_ns <= s->doubt_until_ns)
+        return true;
+    a->missing_ns = a->is_missing ? KAP_MIN(a->missing_ns, time_ns) : time_ns; /* The clock may have been set back. */
+    const bool stays = a->is_firing && !has_lasted(a->missing_ns, time_ns, s->cfg->keep_firing_ns);
+    n->shard->wants_checkpoint |= !a->is_missing || !stays;
+    a->is_missing = true;
+    if (a->is_firing)
+        emit_instance(n, s, a, stays);
+    if (a->is_firing && !stays)
+        kap_emit_delete_group(n, a->point->group);
+    return stays;
+}
+
+static bool have_equal_annotations(const struct kap_point *a, const struct kap_point *b)
+{
+    for (uint32_t i = 0; i < a->nfields; i++) {
+        const struct kap_value *v = kap_point_field(b, a->fields[i].key);
+        if (!v || !kap_str_eq(v->s, a->fields[i].v.s))
+            return false;
+    }
+    return a->nfields == b->nfields;
+}
+
+/* `a` is from the response, and replaces `old`, which may be NULL. */
+static void keep_present(struct kap_node *n, struct state *s, struct kap_rule_instance *a,
+                         const struct kap_rule_instance *old)
+{
+    if (old)
+        a->active_ns = KAP_MIN(a->active_ns, old->active_ns);
+    if (old && have_equal_annotations(a->point, old->point))
+        a->updated_ns = old->updated_ns;
+    a->is_firing = (old && old->is_firing) || has_lasted(a->active_ns, s->response.time_ns, s->cfg->for_ns);
+    n->shard->wants_checkpoint |= !old || old->is_missing || old->is_firing != a->is_firing;
+    if (a->is_firing)
+        emit_instance(n, s, a, true);
+}
+
+static void apply_response(struct kap_node *n, struct state *s)
+{
+    const struct kap_services *sv = kap_node_services(n);
+    struct kap_str id;
+    void *a;
+    if (!s->evaluated_ns && sv->alert_each_open)
+        sv->alert_each_open(sv->ctx, kap_node_task(n), s->cfg->name, adopt_alert, n);
+    struct kap_map *present = KAP_STEAL(s->response.instances);
+    for (size_t i = 0; kap_map_next(s->instances, &i, &id, &a);)
+        if (!(present && kap_map_get(present, id)) && !keep_missing(n, s, a))
+            free_instance(n, kap_map_del(s->instances, id));
+    for (size_t i = 0; present && kap_map_next(present, &i, &id, &a);) {
+        struct kap_rule_instance *old = kap_map_put(s->instances, id, a);
+        keep_present(n, s, a, old);
+        free_instance(n, old);
+    }
+    kap_map_free(present);
+    s->evaluated_ns = s->response.time_ns;
+    kap_counter_add(&n->answers, 1);
+    kap_node_set_cardinality(n, (int64_t)kap_map_len(s->instances));
+}
+
+static void end_response(struct kap_node *n, void *state, int64_t time_ns)
+{
+    struct state *s = state;
+    if (time_ns != s->response.time_ns)
+        begin_response(n, s, time_ns);
+    if (time_ns < s->evaluated_ns) /* The clock was set back. */
+        s->doubt_until_ns = 0;
+    n->shard->wants_checkpoint |= n->shard->doubt_until_ns > s->doubt_until_ns && kap_map_len(s->instances);
+    s->doubt_until_ns = KAP_MAX(s->doubt_until_ns, n->shard->doubt_until_ns);
+    if (s->response.repeated)
+        kap_node_error(n, NULL, "several samples give the same alert: %s", s->response.repeated);
+    else if (s->response.series > get_limit(s))
+        kap_node_error(n, NULL, "exceeded limit of %lld with %lld alerts", (long long)get_limit(s),
+                       (long long)s->response.series);
+    else
+        apply_response(n, s);
+    begin_response(n, s, time_ns);
+}
+
+/* --- snapshots --- */
+
+static void save_rule(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+{
+    const struct state *s = state;
+    void *instance;
+    if (kap_map_len(s->instances) == 0)
+        return;
+    struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
+    kap_snap_i64(&w, s->doubt_until_ns);
+    kap_snap_u64(&w, kap_map_len(s->instances));
+    for (size_t i = 0; kap_map_next(s->instances, &i, NULL, &instance);) {
+        const struct kap_rule_instance *a = instance;
+        kap_snap_point(&w, a->point);
+        kap_snap_f64(&w, a->value);
+        kap_snap_i64(&w, a->active_ns);
+        kap_snap_i64(&w, a->updated_ns);
+        kap_snap_i64(&w, a->missing_ns);
+        kap_snap_byte(&w, a->is_firing);
+        kap_snap_byte(&w, a->is_missing);
+    }
+}
+
+static enum kap_status load_rule(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                                 struct kap_error *err)
+{
+    struct state *s = state;
+    struct kap_snap r;
+    struct kap_point *p;
+    KAP_TRY(kap_snap_reader(&r, data, SNAPSHOT_VERSION, err));
+    s->doubt_until_ns = kap_snap_get_i64(&r);
+    for (size_t left = kap_snap_get_count(&r); left && (p = kap_snap_get_point(&r, kap_node_groups(n))); left--) {
+        struct kap_rule_instance *a = new_instance(n, p, kap_snap_get_f64(&r));
+        a->active_ns = kap_snap_get_i64(&r);
+        a->updated_ns = kap_snap_get_i64(&r);
+        a->missing_ns = kap_snap_get_i64(&r);
+        a->is_firing = kap_snap_get_byte(&r) != 0;
+        a->is_missing = kap_snap_get_byte(&r) != 0;
+        for (uint32_t i = 0; i < p->nfields; i++)
+            r.bad |= p->fields[i].v.type != KAP_STRING;
+        free_instance(n, r.bad ? a : kap_map_put(s->instances, make_id(n, s, p->tags), a));
+    }
+    return kap_snap_end(&r, err);
+}
+
+/* --- the node --- */
+
+static enum kap_status open_rule(struct kap_node *n, void *state, struct kap_error *err)
+{
+    *(struct state *)state = (struct state){ .cfg = kap_node_config(n), .instances = kap_map_new() };
+    return KAP_OK;
+}
+
+static void close_rule(struct kap_node *n, void *state)
+{
+    struct state *s = state;
+    begin_response(n, s, 0);
+    free_instances(n, s->instances);
+    kap_rule_texts_free(s->texts);
+    kap_field_buf_done(&s->fields);
+}
+
+static void find_reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+{
+    const struct kap_rule_config *c = node->config;
+    ret->ns = c->for_ns + KAP_MIN(c->keep_firing_ns, INT64_MAX - c->for_ns);
+    ret->asks_for_checkpoints = true;
+}
+
+int64_t kap_rule_visit_instances(const struct kap_node *n, void (*fn)(void *ctx, const struct kap_rule_instance *a),
+                                 void *ctx)
+{
+    const struct state *s = n->state;
+    void *a;
+    for (size_t i = 0; kap_map_next(s->instances, &i, NULL, &a);)
+        fn(ctx, a);
+    return s->evaluated_ns;
+}
+
+const struct kap_node_run kap_rule_run = {
+    .state_size = sizeof(struct state),
+    .open = open_rule,
+    .close = close_rule,
+    .begin = begin_series,
+    .batch_point = collect_sample,
+    .end = end_series,
+    .delete_group = delete_series,
+    .answered = end_response,
+    .save = save_rule,
+    .load = load_rule,
+    .reach = find_reach,
+    .holds = "its alerts are pending",
+};
