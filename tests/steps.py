@@ -126,7 +126,8 @@ def check(b: Builds, seed: int) -> list[Step]:
 
 
 def soak(b: Builds, seed: int) -> list[Step]:
-    long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10', 'apply': f'KAP_SEED={seed}', 'time': f'KAP_SEED={seed}'}
+    long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10', 'apply': f'KAP_SEED={seed}', 'time': f'KAP_SEED={seed}',
+                  'groups': f'KAP_SEED={seed}'}
     computing = {'instructions': f'bench/check {b.release}',
                  'determinism': f'{b.release}/bench/determinism',
                  'lanes': f'{b.release}/bench/lanes',

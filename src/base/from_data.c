@@ -20,18 +20,30 @@ static struct kap_str from(struct kap_str s, size_t at)
     return kap_strn(s.p + at, s.n - at);
 }
 
-/* Notes which characters of the text, between `first` and `end`, are those of values with one of `chars`. NULL: none. */
+/* All bytes outside ASCII count as equal. A false match only escapes more. */
+static struct kap_str fold_case(struct kap_str s, struct kap_arena *arena)
+{
+    char *copy = kap_arena_alloc(arena, s.n + 1);
+    for (size_t i = 0; i < s.n; i++)
+        copy[i] = (char)(s.p[i] >= 'A' && s.p[i] <= 'Z' ? s.p[i] | 0x20 : s.p[i] & 0x80 ? 0x7f : s.p[i]);
+    return kap_strn(copy, s.n);
+}
+
+/* Notes which characters of the text, between `first` and `end`, are those of values with one of `chars`. NULL: none.
+ * Case is ignored, as templates change it. */
 static bool *find_values(struct kap_str text, size_t first, size_t end, const struct kap_str *values, size_t n,
                          const char *chars, struct kap_arena *arena)
 {
     bool *is_data = NULL;
+    text = fold_case(text, arena);
     for (size_t i = 0; i < n; i++) {
-        const struct kap_str value = values[i];
+        struct kap_str value = values[i];
         size_t at = 0;
         while (at < value.n && !(value.p[at] && strchr(chars, value.p[at])))
             at++;
         if (at == value.n || value.n < VALUE_MIN)
             continue;
+        value = fold_case(value, arena);
         struct kap_str rest = from(kap_strn(text.p, end), first);
         for (const char *found; (found = memmem(rest.p, rest.n, value.p, value.n)) != NULL;) {
             const size_t place = (size_t)(found - text.p);

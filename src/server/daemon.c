@@ -306,6 +306,7 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
 {
     kap_daemon_begin(d, KAP_PART_HANDLERS);
     KAP_TRY(kap_topic_handlers_new(d->definitions, kap_alerts_topics(d->alerts), &d->handlers, err));
+    kap_topic_handlers_watch_upgrade(d->handlers, list_older_members, d->cluster);
     kap_daemon_begin(d, KAP_PART_SILENCES);
     KAP_TRY(kap_stored_silences_new(d->definitions, kap_alerts_silences(d->alerts), &d->silences, err));
     kap_alerts_store_silences(d->alerts, d->silences);

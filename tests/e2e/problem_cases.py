@@ -410,6 +410,19 @@ def refuse_an_alert(scene):
     scene.first.client('kapacitor', 'dead-letters', 'replay', 'all')
 
 
+@case('TextFails')
+def name_a_missing_alert_in_a_title(scene):
+    scene.start()
+    hook = scene.open_sink(200)
+    scene.first.post('/alerts/topics/t/handlers', {'id': 'hook', 'kind': 'post', 'options': {'url': hook.url},
+                                                   'title': '{{ (index .Alerts.Resolved 0).Status }}'})
+    scene.define('t', RULE)
+    scene.first.write('m v=2')
+    yield {'of': 't', 'handler': 'hook'}
+    assert 'error calling index' in wait_for('the alert is sent', hook.all)[0].event['details']
+    scene.first.write('m v=0')
+
+
 @case('NobodyReached')
 def page_an_unknown_schedule(scene):
     scene.start()

@@ -31,6 +31,7 @@ unit_tests = {
         'commands',
         'escalation',
         'event',
+        'groups',
         'list',
         'model',
         'owed',

@@ -140,7 +140,8 @@ static enum kap_status build_alert(const struct kap_opsgenie_options *o, const s
     const struct kap_opsgenie_config *c = env->config;
     const struct kap_links links = kap_alert_links(env, ev, arena);
     static const char *const priorities[] = { "", "P5", "P3", "P1" };
-    const struct kap_str details = o->details || c->details ? kap_event_details(ev, arena) : KAP_STR("");
+    const bool has_text = ev->group_data && !ev->whole_details;
+    const struct kap_str details = o->details || c->details || has_text ? kap_event_details(ev, arena) : KAP_STR("");
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "alias", alias);

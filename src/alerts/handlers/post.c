@@ -1,20 +1,21 @@
 #include "alerts/handlers/handlers.h"
+#include "alerts/notify/group_data.h"
 #include "alerts/notify/httppost.h"
 #include "base/text.h"
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/util.h"
 
 struct options {
-    struct kap_str url, endpoint;
+    struct kap_str url, endpoint, format;
     struct kap_pairs headers;
     bool capture_response, skip_verify;
     bool in_script;
-    int64_t timeout_ns;
+    int64_t timeout_ns, max_alerts;
 };
 
 static void init(void *options)
 {
-    *(struct options *)options = (struct options){ .url = KAP_STR(""), .endpoint = KAP_STR("") };
+    *(struct options *)options = (struct options){ .url = KAP_STR(""), .endpoint = KAP_STR(""), .format = KAP_STR("") };
 }
 
 static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
@@ -38,9 +39,18 @@ static const struct kap_httppost_endpoint *endpoint_of(const struct options *o, 
     return NULL;
 }
 
+static bool sends_webhook(const struct options *o)
+{
+    return kap_str_is_nocase(o->format, "alertmanager");
+}
+
 static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
+    if (o->format.n && !sends_webhook(o) && !kap_str_is_nocase(o->format, "kapacitor"))
+        return kap_fail(err, KAP_EINVAL, "format must be \"kapacitor\" or \"alertmanager\"");
+    if (o->max_alerts < 0 || (o->max_alerts && !sends_webhook(o)))
+        return kap_fail(err, KAP_EINVAL, "max-alerts needs the format \"alertmanager\", and must not be negative");
     if (endpoint_of(o, env))
         return KAP_OK;
     if (o->url.n == 0)
@@ -90,6 +100,16 @@ static enum kap_status shaped_body(const struct kap_httppost_endpoint *e, const 
     return text.n ? kap_event_render("body", text, ev, env, arena, ret, err) : KAP_OK;
 }
 
+/* An event without series is the second attempt, after the endpoint has refused the size of the first. */
+static struct kap_str make_webhook_body(const struct options *o, const struct kap_event *ev,
+                                        const struct kap_handler_env *env, struct kap_arena *arena)
+{
+    enum { FEW_ALERTS = 100 };
+    const bool is_second = ev->nrows == 0 && (o->max_alerts == 0 || o->max_alerts > FEW_ALERTS);
+    return kap_group_data_write_webhook(ev->group_data ? ev->group_data : kap_group_data_new(&ev, 1, env, arena),
+                                        is_second ? FEW_ALERTS : (size_t)o->max_alerts, arena);
+}
+
 /* As the reference sends them: the endpoint's first, the handler's over them, the content type of JSON over all. */
 static const char **headers_of(const struct options *o, const struct kap_httppost_endpoint *e,
                                const struct kap_event *ev, const struct kap_handler_env *env, bool json,
@@ -122,15 +142,16 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     bool json = true;
     if (e) {
         ret->body = KAP_STR("");
-        json = e->alert_template.n == 0 && e->alert_template_file.n == 0;
-        KAP_TRY(shaped_body(e, ev, env, arena, &ret->body, err));
+        json = sends_webhook(o) || (e->alert_template.n == 0 && e->alert_template_file.n == 0);
+        if (!json)
+            KAP_TRY(shaped_body(e, ev, env, arena, &ret->body, err));
         if (e->username.n) {
             ret->username = kap_cstr(arena, e->username);
             ret->password = kap_cstr(arena, e->password);
         }
     }
     if (json)
-        ret->body = kap_event_body(ev, arena);
+        ret->body = sends_webhook(o) ? make_webhook_body(o, ev, env, arena) : kap_event_body(ev, arena);
     ret->headers = headers_of(o, e, ev, env, json, arena);
     ret->timeout_ns = o->timeout_ns;
     ret->skip_verify = o->skip_verify;
@@ -153,6 +174,9 @@ static const struct kap_prop props[] = {
     KAP_PROP_AT(DURATION, struct options, timeout_ns, "timeout", "timeout", "Time limit of a request."),
     KAP_PROP_AT(FLAG, struct options, skip_verify, "skipSSLVerification", "skip-ssl-verification",
                 "Accept any certificate."),
+    KAP_OPTION(STRING, format, NULL, "format",
+               "`alertmanager` sends the payload of Alertmanager's webhook, version 4. Default: `kapacitor`."),
+    KAP_OPTION(INT, max_alerts, NULL, "max-alerts", "The most alerts in that payload. Default: all."),
     { .kind = KAP_PROP_END },
 };
 

@@ -92,9 +92,11 @@ static json_t *options_json(const struct kap_handler *h)
 }
 
 /* Takes the options. The caller frees the result with free(). */
-static char *definition_text(const char *kind, json_t *options)
+static char *definition_text(const struct kap_handler *h, json_t *options)
 {
-    json_t *both = json_pack("{s:s, s:o}", "kind", kind, "options", options);
+    json_t *both = json_pack("{s:s, s:o}", "kind", h->type->kind, "options", options);
+    if (kap_handler_has_groups(h))
+        json_object_set_new(both, "group", json_true());
     char *text = json_dumps(both, JSON_COMPACT | JSON_SORT_KEYS);
     json_decref(both);
     return text;
@@ -102,7 +104,7 @@ static char *definition_text(const char *kind, json_t *options)
 
 void kap_destination_set(struct kap_handler *h, const json_t *given)
 {
-    char *text = definition_text(h->type->kind, json_is_object(given) ? json_deep_copy(given) : options_json(h));
+    char *text = definition_text(h, json_is_object(given) ? json_deep_copy(given) : options_json(h));
     const bool is_pinned = kap_is_contact(h->id) || h->rules.deliver == KAP_DELIVER_INCIDENT;
     h->destination.address = address_of(h->type, h->options, h->options);
     h->destination.options = is_pinned && text && !h->type->internal && !h->type->escalates ? kap_sym_c(text) : NULL;
@@ -148,7 +150,7 @@ static const struct kap_sym *with_keys(const struct kap_handler *h, const void *
     for (const struct kap_prop *p = h->type->props; p->kind != KAP_PROP_END; p++)
         if (p->kind == KAP_PROP_STRING && is_among(p, KEYS))
             replace_option(options, p->option, literal_json(*(const struct kap_str *)member_of(rendered, p)));
-    char *text = definition_text(h->type->kind, options);
+    char *text = definition_text(h, options);
     const struct kap_sym *ret = text ? kap_sym_c(text) : h->destination.options;
     free(text);
     return ret;
@@ -157,7 +159,7 @@ static const struct kap_sym *with_keys(const struct kap_handler *h, const void *
 struct kap_destination kap_destination_of(const struct kap_handler *h, const struct kap_event *ev,
                                           const struct kap_handler_env *env)
 {
-    if (!h->varies || !h->destination.options)
+    if (!h->varies || !h->destination.options || kap_handler_has_groups(h))
         return h->destination;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     const void *rendered;
@@ -167,6 +169,12 @@ struct kap_destination kap_destination_of(const struct kap_handler *h, const str
     const uint64_t address = address_of(h->type, h->options, rendered);
     return address == h->destination.address ? h->destination
                                              : (struct kap_destination){ address, with_keys(h, rendered) };
+}
+
+/* The keys are sorted. */
+bool kap_destination_has_groups(const struct kap_sym *options)
+{
+    return kap_str_has_prefix(kap_sym_str(options), KAP_STR("{\"group\":"));
 }
 
 const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena *arena)

@@ -12,6 +12,7 @@ void kap_destination_set(struct kap_handler *h, const json_t *given);
 struct kap_destination kap_destination_of(const struct kap_handler *h, const struct kap_event *ev,
                                           const struct kap_handler_env *env);
 
+bool kap_destination_has_groups(const struct kap_sym *options); /* its incidents are those of groups */
 const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena *arena); /* "": it is damaged */
 /* A handler that sends there. */
 enum kap_status kap_destination_open(const struct kap_sym *options, const struct kap_handler_type *type,

@@ -381,7 +381,8 @@ static int64_t ready_at(const struct lane *l, const struct track *t, size_t limi
  * recipients may differ then. */
 static bool combines_alerts(const struct kap_dispatch *d, const struct kap_handler *h)
 {
-    return d->opts.single_messages && h && h->rules.deliver == KAP_DELIVER_NEWEST && !h->type->send_many && !h->varies;
+    return d->opts.single_messages && h && h->rules.deliver == KAP_DELIVER_NEWEST && !h->type->send_many &&
+           !h->varies && !kap_handler_has_groups(h);
 }
 
 /* The track that may start earlier. If both may start at the same time, they alternate. */

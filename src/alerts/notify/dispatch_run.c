@@ -1,5 +1,6 @@
 #include "alerts/notify/dispatch_impl.h"
 
+#include "alerts/notify/group_texts.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
@@ -61,11 +62,18 @@ static void finish_missing(struct kap_dispatch *d, struct job *j)
     finish_all(d, j, KAP_RETRY, text, false);
 }
 
-/* The event to send: that of the attempt, or a summary of several, which `links` then describes. Owned. */
-static struct kap_event *subject_of(const struct job *j, struct kap_link_env *links)
+/* Owned. */
+static struct kap_event *prepare_event(const struct job *j, size_t i, struct kap_handler_env *env)
 {
+    return kap_handler_apply_texts(j->handler, kap_event_ref(j->attempts[i].ev), &j->attempts[i].ev, 1, env);
+}
+
+/* The event to send: that of the attempt, or a summary of several, which env->links then describes. Owned. */
+static struct kap_event *subject_of(const struct job *j, struct kap_handler_env *env)
+{
+    struct kap_link_env *links = &env->links;
     if (j->n == 1)
-        return kap_event_ref(j->attempts[0].ev);
+        return prepare_event(j, 0, env);
     struct kap_event **events = KAP_ARRAY(struct kap_event *, j->n);
     for (size_t i = 0; i < j->n; i++)
         events[i] = j->attempts[i].ev;
@@ -75,6 +83,7 @@ static struct kap_event *subject_of(const struct job *j, struct kap_link_env *li
     struct kap_event *all = kap_burst_summary(events, j->n, kap_buf_str(&title));
     links->title = title.n ? kap_arena_str(all->arena, kap_buf_str(&title))
                            : kap_str(kap_arena_printf(all->arena, "%zu alerts", j->n));
+    all = kap_handler_apply_texts(j->handler, all, events, j->n, env);
     kap_free((void *)events);
     return all;
 }
@@ -143,11 +152,13 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
     } else if (j->n > 1 && h->type->send_many) {
         struct kap_event **evs = KAP_ARRAY(struct kap_event *, j->n);
         for (size_t i = 0; i < j->n; i++)
-            evs[i] = j->attempts[i].ev;
+            evs[i] = prepare_event(j, i, &env);
         h->type->send_many(h->options, &env, evs, j->n, verdicts, &err);
+        for (size_t i = 0; i < j->n; i++)
+            kap_event_unref(evs[i]);
         kap_free((void *)evs);
     } else {
-        struct kap_event *ev = subject_of(j, &env.links);
+        struct kap_event *ev = subject_of(j, &env);
         verdicts[0] = kap_handler_attempt(h->type, h->options, &env, ev, &err);
         for (size_t i = 1; i < j->n; i++)
             verdicts[i] = verdicts[0];
@@ -211,7 +222,7 @@ static void begin_http(struct kap_dispatch *d, struct job *j)
         finish_all(d, j, verdict, err.msg, false);
         return;
     }
-    struct kap_event *ev = subject_of(j, &env.links);
+    struct kap_event *ev = subject_of(j, &env);
     const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
                                                      &j->http, &err);
     kap_event_unref(ev);

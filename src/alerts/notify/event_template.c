@@ -1,6 +1,7 @@
 #include "alerts/notify/event_template.h"
 
 #include "alerts/notify/from_data.h"
+#include "alerts/notify/group_data.h"
 #include "alerts/notify/link.h"
 #include "base/mem.h"
 
@@ -87,15 +88,31 @@ struct kap_tvalue kap_event_tvalue(const struct kap_event *ev, const struct kap_
         { KAP_STR("Link"), "-", with_link ? link_value(ev, env, arena) : kap_t_str(KAP_STR("")) },
     };
     const size_t n = KAP_COUNT(all) - !with_link;
-    struct kap_tpair *v = KAP_ARENA_ARRAY(arena, struct kap_tpair, KAP_COUNT(all));
-    const char **names = KAP_ARENA_ARRAY(arena, const char *, KAP_COUNT(all));
+    const size_t ngroup = ev->group_data ? ev->group_data->dot->n : 0;
+    struct kap_tpair *v = KAP_ARENA_ARRAY(arena, struct kap_tpair, KAP_COUNT(all) + ngroup);
+    const char **names = KAP_ARENA_ARRAY(arena, const char *, KAP_COUNT(all) + ngroup);
     for (size_t i = 0; i < KAP_COUNT(all); i++) {
         v[i] = (struct kap_tpair){ all[i].name, all[i].v };
         names[i] = all[i].json;
     }
+    for (size_t i = 0; i < ngroup; i++) {
+        v[n + i] = ev->group_data->dot->v[i];
+        names[n + i] = "-";
+    }
     struct kap_tstruct *st = KAP_ARENA_NEW(arena, struct kap_tstruct);
-    *st = (struct kap_tstruct){ .type = "alert.Data", .n = n, .v = v, .json = names };
+    *st = (struct kap_tstruct){ .type = "alert.Data", .n = n + ngroup, .v = v, .json = names };
     return kap_t_struct(st);
+}
+
+/* Alertmanager's dialect treats missing keys and numbers differently. Without its data, only a template that needs its functions gets it. */
+static enum kap_status parse_template(const char *name, struct kap_str text, bool has_group_data,
+                                      struct kap_template **ret, struct kap_error *err)
+{
+    struct kap_error ignored;
+    const unsigned own = KAP_TEMPLATE_JSON, theirs = own | KAP_TEMPLATE_ALERTMANAGER;
+    if (kap_template_new(name, text, has_group_data ? theirs : own, ret, &ignored) == KAP_OK)
+        return KAP_OK;
+    return kap_template_new(name, text, has_group_data ? own : theirs, ret, err);
 }
 
 enum kap_status kap_event_render(const char *name, struct kap_str text, const struct kap_event *ev,
@@ -107,7 +124,7 @@ enum kap_status kap_event_render(const char *name, struct kap_str text, const st
         return KAP_OK;
     }
     struct kap_template *t;
-    KAP_TRY(kap_template_new(name, text, KAP_TEMPLATE_JSON, &t, err));
+    KAP_TRY(parse_template(name, text, ev->group_data != NULL, &t, err));
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     const enum kap_status status = kap_template_render(t, kap_event_tvalue(ev, env, kap_template_has_link(text), arena),
                                                        arena, &out, err);
@@ -120,7 +137,7 @@ enum kap_status kap_event_render(const char *name, struct kap_str text, const st
 enum kap_status kap_event_render_check(const char *name, struct kap_str text, struct kap_error *err)
 {
     struct kap_template *t;
-    KAP_TRY(kap_template_new(name, text, KAP_TEMPLATE_JSON, &t, err));
+    KAP_TRY(parse_template(name, text, false, &t, err));
     kap_template_free(t);
     return KAP_OK;
 }

@@ -1,10 +1,14 @@
 #include "alerts/notify/from_data.h"
 
+#include "alerts/notify/group_data.h"
+
 static const struct kap_str *values_of(const struct kap_event *ev, struct kap_arena *arena, size_t *n)
 {
-    const size_t ntags = ev->tags ? ev->tags->n : 0;
-    struct kap_str *v = KAP_ARENA_ARRAY(arena, struct kap_str, ntags + ev->nfields + 1);
+    const size_t ntags = ev->tags ? ev->tags->n : 0, grouped = ev->group_data ? ev->group_data->values.n : 0;
+    struct kap_str *v = KAP_ARENA_ARRAY(arena, struct kap_str, ntags + ev->nfields + grouped + 1);
     *n = 0;
+    for (size_t i = 0; i < grouped; i++)
+        v[(*n)++] = ev->group_data->values.v[i];
     for (size_t i = 0; i < ntags; i++)
         v[(*n)++] = ev->tags->v[i].val;
     for (size_t i = 0; i < ev->nfields; i++)

@@ -48,7 +48,7 @@ static enum kap_status read_repeat(struct kap_handler_rules *r, const json_t *v,
     r->repeat_ns = json_integer_value(v);
     if (json_is_string(v) && kap_parse_typed_duration(kap_str(json_string_value(v)), &r->repeat_ns, err) != KAP_OK)
         return kap_wrap(err, "handler spec: \"repeat\"");
-    if (!(json_is_string(v) || json_is_integer(v)) || r->repeat_ns < 0 || (r->repeat_ns && r->repeat_ns < KAP_MINUTE))
+    if (!(json_is_string(v) || json_is_integer(v)) || r->repeat_ns < 0 || (r->repeat_ns && r->repeat_ns < KAP_S))
         return kap_fail(err, KAP_EINVAL,
                         "handler spec: \"repeat\" must be a duration of at least a minute, like \"4h\"");
     return KAP_OK;

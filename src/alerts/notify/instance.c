@@ -3,6 +3,7 @@
 #include "alerts/notify/event_template.h"
 #include <stdatomic.h>
 
+#include "alerts/notify/group_texts.h"
 #include "alerts/notify/service.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -48,6 +49,8 @@ void kap_handler_unref(struct kap_handler *h)
         h->type->state_close(h->state);
     kap_free(h->state);
     kap_match_free(h->match);
+    kap_template_free(h->title);
+    kap_template_free(h->text);
     kap_tz_free(h->zone);
     kap_graph_unref(h->graph);
     kap_arena_free(h->arena);
@@ -74,6 +77,7 @@ static enum kap_status fill(struct kap_handler *h, const struct kap_handler_spec
     const struct kap_handler_env known = env ? *env : kap_service_assume(h->type, options, h->arena);
     if (h->type->check)
         KAP_TRY(h->type->check(options, &known, err));
+    KAP_TRY(kap_handler_parse_texts(h, spec, err));
     h->varies = kap_options_are_templates(h->type, options);
     kap_destination_set(h, spec->options);
     /* A fallback selects events, so it always has a match. It gets the ends of the alerts that it was sent. */

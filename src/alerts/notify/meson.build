@@ -11,6 +11,8 @@ sources += files(
     'event_template.c',
     'failing.c',
     'from_data.c',
+    'group_data.c',
+    'group_texts.c',
     'handler_rules.c',
     'http_send.c',
     'instance.c',

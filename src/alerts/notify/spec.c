@@ -1,5 +1,6 @@
 #include "alerts/notify/spec.h"
 
+#include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/percent.h"
@@ -105,6 +106,11 @@ enum kap_status kap_handler_spec_read(const json_t *json, const char *topic, str
             kap_handler_spec_done(&s);
             return status;
         }
+    }
+    if (s.rules.repeat_ns && s.rules.repeat_ns < KAP_MINUTE && !s.rules.group.interval_ns) {
+        kap_handler_spec_done(&s);
+        return kap_fail(err, KAP_EINVAL,
+                        "handler spec: \"repeat\" must be at least a minute, unless the handler has a group");
     }
     if (topic) {
         kap_free(s.topic);

@@ -4,6 +4,7 @@
 
 #include "alerts/state/encoding.h"
 #include "alerts/state/evaluators.h"
+#include "alerts/state/group_event.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -331,14 +332,19 @@ static void escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_eff
 
 /* --- dead letters --- */
 
+static void add_replayed(void *out, const struct kap_notification_result *n)
+{
+    kap_add_str(out, n->row.topic);
+    kap_add_str(out, n->row.id);
+    kap_add_str(out, n->handler);
+    kap_add_u64(out, n->tag);
+    kap_add_u64(out, n->level);
+}
+
 void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out)
 {
     kap_add_u64(out, REPLAYED);
-    kap_add_str(out, ev->topic);
-    kap_add_str(out, ev->id);
-    kap_add_str(out, handler);
-    kap_add_u64(out, kap_notification_tag(ev->time_ns, ev->level, ev->nth));
-    kap_add_u64(out, ev->level);
+    kap_event_spread_result(ev, handler, KAP_RESULT_SENT, 0, add_replayed, out);
 }
 
 /* The destination has the refused notification after all. It catches up with what has happened since. */
@@ -367,13 +373,18 @@ static void replayed(struct kap_topics *ts, struct kap_reader *r, struct kap_eff
 
 /* --- notifications of a former leader --- */
 
+static void add_arrived_late(void *out, const struct kap_notification_result *n)
+{
+    kap_add_str(out, n->row.topic);
+    kap_add_str(out, n->row.id);
+    kap_add_str(out, n->handler);
+    kap_add_u64(out, n->level);
+}
+
 void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out)
 {
     kap_add_u64(out, ARRIVED_LATE);
-    kap_add_str(out, ev->topic);
-    kap_add_str(out, ev->id);
-    kap_add_str(out, handler);
-    kap_add_u64(out, ev->level);
+    kap_event_spread_result(ev, handler, KAP_RESULT_SENT, 0, add_arrived_late, out);
 }
 
 /* It may have arrived after a notification with another level, so the destination catches up. One that is pending arrives later
@@ -591,6 +602,8 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
     const uint64_t kind = kap_get_u64(&r, "command");
     kap_lock(&ts->lock);
     if (kind < KAP_COUNT(functions) && functions[kind])
+        functions[kind](ts, &r, &effects);
+    while ((kind == REPLAYED || kind == ARRIVED_LATE) && r.in.n && !r.bad) /* the further alerts of a group's message */
         functions[kind](ts, &r, &effects);
     kap_unlock(&ts->lock);
     kap_effects_run(ts, &effects);

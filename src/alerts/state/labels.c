@@ -19,6 +19,19 @@ enum kap_level kap_labels_get_level(const struct kap_tags *tags)
     return KAP_LEVEL_CRITICAL; /* no severity, or an unknown one */
 }
 
+/* FNV-1a over names and values, each followed by a byte 255. */
+uint64_t kap_labels_get_fingerprint(const struct kap_tags *all)
+{
+    uint64_t hash = UINT64_C(14695981039346656037);
+    for (uint32_t i = 0; i < all->n; i++) {
+        const struct kap_str parts[] = { kap_sym_str(all->v[i].key), all->v[i].val };
+        for (size_t k = 0; k < KAP_COUNT(parts); k++)
+            for (size_t at = 0; at <= parts[k].n; at++)
+                hash = (hash ^ (at < parts[k].n ? (unsigned char)parts[k].p[at] : 255)) * UINT64_C(1099511628211);
+    }
+    return hash;
+}
+
 void kap_labels_write_id(struct kap_str name, const struct kap_tags *tags, struct kap_str topic, struct kap_buf *out)
 {
     size_t written = 0;

@@ -7,6 +7,7 @@
 #include "alerts/state/event.h"
 
 enum kap_level kap_labels_get_level(const struct kap_tags *tags); /* of a firing alert, by `severity` */
+uint64_t kap_labels_get_fingerprint(const struct kap_tags *all);  /* Alertmanager's, of all labels with `alertname` */
 /* Appends DiskFull{host="web1",severity="critical"}. A label `topic` that names the event's topic is left out. */
 void kap_labels_write_id(struct kap_str name, const struct kap_tags *tags, struct kap_str topic, struct kap_buf *out);
 /* Sets message and details. The event has its ID, level, name, tags and fields. */

@@ -8,11 +8,13 @@
  *   5  If it is behind and has another level, or may have one, it is sent the present state.
  *   6  With `repeat`, it is sent an open alert again after that time.
  *
- * Without holds and refusals only rule 3 applies to handlers with `deliver: all`, which is how Kapacitor treats all. */
+ * Without holds and refusals only rule 3 applies to handlers with `deliver: all`, which is how Kapacitor treats all.
+ * For a handler with `group`, groups.c and group_flush.c apply these rules to all alerts of a group together. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/encoding.h"
+#include "alerts/state/groups.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -63,7 +65,7 @@ bool kap_owed_acknowledgement(struct kap_topics *ts, const struct kap_occurrence
     return found;
 }
 
-static bool is_held(const struct kap_handler *h, unsigned holds)
+bool kap_owed_is_held(const struct kap_handler *h, unsigned holds)
 {
     return holds & (h->rules.ignores_silences ? KAP_HELD_INHIBITED : ~0U);
 }
@@ -102,6 +104,8 @@ static struct kap_destination destination_of(struct kap_topics *ts, const struct
 static bool is_orphan(const struct kap_occurrence *o, const struct kap_alert_receipt *r)
 {
     const struct kap_handler *h = kap_topic_handler(o->topic, r->handler);
+    if (h && kap_handler_has_groups(h))
+        return false;
     return !h || (!(h->varies && is_pinned(h)) && h->destination.address != r->destination.address);
 }
 
@@ -268,7 +272,7 @@ static bool is_candidate(const struct kap_topics *ts, const struct kap_handler *
 
 static bool is_held_now(const struct kap_new_event *e, const struct kap_handler *h)
 {
-    return is_held(h, e->holds) || !kap_handler_is_on(h, e->wall_ns);
+    return kap_owed_is_held(h, e->holds) || !kap_handler_is_on(h, e->wall_ns);
 }
 
 static bool owed_end_event(struct kap_topics *ts, const struct kap_new_event *e, struct kap_handler *h)
@@ -307,7 +311,9 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
     const struct kap_event *ev = e->ev;
     const bool is_ok = ev->level == KAP_LEVEL_OK;
     e->needs_review |= h->type->escalates && !is_ok && (e->has_changed || h->match);
-    if (!is_candidate(ts, h, ev))
+    if (kap_handler_has_groups(h))
+        kap_groups_note_event(e, h);
+    if (!is_candidate(ts, h, ev) || kap_handler_has_groups(h))
         return false;
     if (ev->quiet || (is_ok && !e->was_open)) /* nothing is to be remembered of these */
         return (!ev->quiet || h->type->passes_states) && !is_held_now(e, h) &&
@@ -373,7 +379,8 @@ void kap_owed_after_event(struct kap_new_event *e)
 
 bool kap_owed_repetition(struct kap_topics *ts, const struct kap_new_event *e, struct kap_handler *h)
 {
-    if (!is_candidate(ts, h, e->ev) || h->type->internal || (is_pinned(h) && e->o) || e->ev->quiet)
+    if (!is_candidate(ts, h, e->ev) || h->type->internal || (is_pinned(h) && e->o) || e->ev->quiet ||
+        kap_handler_has_groups(h))
         return false; /* the merge has marked pinned destinations that may differ */
     struct kap_alert_receipt *r = e->o ? receipt_of(e->o, h, h->destination, false) : NULL;
     const bool is_held_back = is_held_now(e, h);
@@ -415,7 +422,8 @@ bool kap_owed_matches(struct kap_review *v, struct kap_handler *h, enum kap_leve
 {
     if (!h->match)
         return true;
-    struct kap_event ev = kap_event_borrow(event_for(v, is_pinned(h) || h->type->escalates));
+    struct kap_event ev = kap_event_borrow(
+        event_for(v, is_pinned(h) || h->type->escalates || kap_handler_has_groups(h)));
     ev.previous = ev.before = previous;
     return kap_topic_matches_event(v->o->topic, h, &ev);
 }
@@ -527,7 +535,7 @@ static void review_handler(struct kap_review *v, struct kap_handler *h)
     const enum kap_level level = is_pinned(h) ? v->o->level : v->o->state->level;
     /* If the clock was set back, each refusal would seem older than the handler, and be followed by another attempt. */
     h->replaces_ns = KAP_MIN(h->replaces_ns, v->now_ns);
-    if (h->disabled || h->type->escalates || (is_pinned(h) && level == KAP_LEVEL_OK))
+    if (h->disabled || h->type->escalates || kap_handler_has_groups(h) || (is_pinned(h) && level == KAP_LEVEL_OK))
         return;
     const bool repeats = h->rules.repeat_ns && level != KAP_LEVEL_OK && !h->type->internal;
     const struct kap_destination to = present_destination(v, h);
@@ -541,8 +549,9 @@ static void review_handler(struct kap_review *v, struct kap_handler *h)
         r->is_behind = true;
     }
     const bool is_due = r->is_behind || r->is_unsure;
-    if ((!is_due && !repeats) || !is_candidate(v->ts, h, kap_review_latest(v)) || is_held(h, kap_review_holds(v)) ||
-        !kap_owed_is_on(v, h) || (level != KAP_LEVEL_OK && kap_rule_is_stopped(v->ts, v->o->rule)))
+    if ((!is_due && !repeats) || !is_candidate(v->ts, h, kap_review_latest(v)) ||
+        kap_owed_is_held(h, kap_review_holds(v)) || !kap_owed_is_on(v, h) ||
+        (level != KAP_LEVEL_OK && kap_rule_is_stopped(v->ts, v->o->rule)))
         return;
     if (is_due)
         catch_up(v, r, h, level);
@@ -557,7 +566,13 @@ static void check_pending(struct kap_review *v)
     const struct kap_table_driver *driver = &v->ts->opts.driver;
     for (size_t i = 0; i < v->o->nreceipts && driver->has_pending; i++) {
         struct kap_alert_receipt *r = &v->o->receipts[i];
-        if (!kap_alert_receipt_is_pending(r) || driver->has_pending(driver->ctx, kap_row_name_of(v->o)))
+        struct kap_row_name sent_as = kap_row_name_of(v->o);
+        char group[KAP_GROUP_ID_BYTES];
+        if (!kap_alert_receipt_is_pending(r))
+            continue;
+        if (kap_groups_own_receipt(v->o, r))
+            sent_as.id = kap_group_write_id(r->destination.address, group);
+        if (driver->has_pending(driver->ctx, sent_as))
             continue;
         r->is_unsure |= r->is_late;
         kap_alert_receipt_add_levels(r, 1U << r->level);
@@ -572,10 +587,11 @@ void kap_owed_review(struct kap_review *v)
     check_pending(v);
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
         review_handler(v, h);
+    kap_groups_review_row(v);
     for (size_t i = o->nreceipts; i-- > 0 && o->level == KAP_LEVEL_OK;) {
         struct kap_alert_receipt *r = &o->receipts[i];
         const bool pinned = r->destination.options || kap_is_contact(kap_sym_str(r->handler));
-        if (pinned && (r->is_open || r->is_unsure))
+        if (pinned && (r->is_open || r->is_unsure) && !kap_groups_own_receipt(o, r))
             review_end(v, r);
         else if (!pinned && is_orphan(o, r))
             kap_alert_receipt_remove(o, r);
@@ -591,7 +607,7 @@ void kap_owed_assume(struct kap_review *v)
     struct kap_occurrence *o = v->o;
     struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
-        if (h->type->escalates)
+        if (h->type->escalates || kap_handler_has_groups(h))
             continue;
         struct kap_alert_receipt *r = receipt_of(o, h, present_destination(v, h), false);
         const bool was_sent = o->assumed != o->level || h->rules.end == KAP_END_ALWAYS ||

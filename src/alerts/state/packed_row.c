@@ -5,6 +5,7 @@
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
+#include "alerts/state/groups.h"
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
@@ -294,6 +295,8 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
         merge(&l, st, how);
     else if (!st || how.is_newer)
         replace(&l, wall_ns);
+    if (how.has_delivered)
+        kap_groups_note_merge(ts, kap_state_find(l.t, row.id)->occurrence);
     finish_loading(&l, wall_ns);
     return true;
 }

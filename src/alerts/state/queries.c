@@ -268,7 +268,8 @@ static void count_row(struct kap_topics *ts, struct unreached *u, const struct k
     for (size_t i = 0; i < o->nreceipts; i++) {
         const struct kap_alert_receipt *r = &o->receipts[i];
         const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_handler(o->topic, r->handler) : NULL;
-        if (h && r->confirmed != o->level && (h->varies || h->destination.address == r->destination.address) &&
+        if (h && r->confirmed != o->level &&
+            (h->varies || kap_handler_has_groups(h) || h->destination.address == r->destination.address) &&
             !reaches_any(ts, o))
             count(u, o, KAP_UNREACHED_REFUSED, r->handler);
     }

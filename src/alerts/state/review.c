@@ -4,6 +4,7 @@
  * A new leader reviews all rows that are open or owe something. */
 #include "alerts/state/table_internal.h"
 
+#include "alerts/state/groups.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -264,6 +265,21 @@ static bool review_next(struct kap_topics *ts, struct kap_arena *arena)
     return is_due;
 }
 
+/* A group waits for the reviews of rows, which may join it. Returns the number of its rows; 0: no group is due. */
+static size_t review_next_group(struct kap_topics *ts)
+{
+    struct kap_effects effects = { 0 };
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    kap_lock(&ts->lock);
+    const struct kap_occurrence *first = kap_heap_peek(&ts->table.timers);
+    const bool is_due = kap_groups_get_deadline(ts) <= now_ns && !(first && first->wake_ns == 0) &&
+                        !ts->table.topics_changed;
+    const size_t n = is_due ? kap_groups_review_first(ts, now_ns, &effects) : 0;
+    kap_unlock(&ts->lock);
+    kap_effects_run(ts, &effects);
+    return n;
+}
+
 /* --- which rows --- */
 
 struct causes {
@@ -278,7 +294,7 @@ static bool waits_for_holds(const struct kap_occurrence *o)
             return true;
     const struct kap_handler *h;
     for (size_t i = 0; o->level != KAP_LEVEL_OK && (h = kap_topic_handler_at(o->topic, i)); i++)
-        if (h->rules.repeat_ns || kap_handler_takes_acknowledgements(h))
+        if ((h->rules.repeat_ns && !kap_handler_has_groups(h)) || kap_handler_takes_acknowledgements(h))
             return true;
     return o->nescalations || o->state->sent != o->state->level;
 }
@@ -325,8 +341,10 @@ static void note_causes(struct kap_topics *ts, int64_t wall_ns)
     struct causes c = { .all = !table->leads || wall_ns < table->ran_ns - KAP_S, /* or the clock was set back */
                         .inhibition = table->inhibition_changed,
                         .schedules = revision != table->reviewed_revision };
-    if (c.all)
+    if (c.all) {
         kap_escalation_forget_steps(ts);
+        kap_groups_forget_all(ts);
+    }
     table->leads = true;
     table->ran_ns = wall_ns;
     table->inhibition_changed = false;
@@ -343,6 +361,7 @@ void kap_topics_follows(struct kap_topics *ts)
     kap_lock(&ts->lock);
     while ((o = kap_heap_peek(&ts->table.timers)))
         kap_row_sleep(ts, o);
+    kap_groups_forget_all(ts);
     ts->table.leads = false;
     kap_unlock(&ts->lock);
 }
@@ -358,16 +377,20 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
     if (decides)
         note_causes(ts, wall_ns);
     const struct kap_occurrence *first = kap_heap_peek(&ts->table.timers);
-    const bool has_due = decides && first && first->wake_ns <= wall_ns;
+    const bool has_due = decides && ((first && first->wake_ns <= wall_ns) || kap_groups_get_deadline(ts) <= wall_ns);
     kap_unlock(&ts->lock);
     kap_listed_alerts_unref(old);
     KAP_AUTO_ARENA struct kap_arena *arena = has_due ? kap_arena_new_small() : NULL;
     for (int n = 0; has_due && n < AT_ONCE && review_next(ts, arena); n++)
         continue;
+    for (size_t n = 0, rows = has_due; rows && n < AT_ONCE; n += rows)
+        rows = review_next_group(ts);
     kap_lock(&ts->lock);
     const struct kap_alert_table *table = &ts->table;
     first = decides ? kap_heap_peek(&table->timers) : NULL;
     next_ns = KAP_MIN(KAP_MIN(next_ns, kap_rows_expire_at(ts)), first ? first->wake_ns : INT64_MAX);
+    if (decides)
+        next_ns = KAP_MIN(next_ns, kap_groups_get_deadline(ts));
     if (table->listed)
         next_ns = KAP_MIN(next_ns, wall_ns + KAP_S);
     if (table->leads && table->by_alert.n > table->nended && (ts->opts.silences || ts->schedules.steps))

@@ -2,6 +2,7 @@
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
+#include "alerts/state/groups.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -13,6 +14,7 @@ void kap_alert_table_init(struct kap_topics *ts)
         *maps[i] = kap_map_new();
     table->inhibitions = kap_map_new();
     kap_table_timers_init(ts);
+    kap_groups_init(ts);
 }
 
 void kap_alert_table_free(struct kap_topics *ts)
@@ -34,6 +36,9 @@ void kap_alert_table_free(struct kap_topics *ts)
     kap_table_done(&table->pinned);
     kap_table_done(&table->holders);
     kap_heap_done(&table->timers);
+    kap_groups_forget_all(ts);
+    kap_map_free(table->groups);
+    kap_heap_done(&table->group_timers);
     kap_free(table->inhibits);
     kap_listed_alerts_unref(table->listed);
     kap_buf_done(&table->before);

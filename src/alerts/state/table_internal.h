@@ -107,6 +107,7 @@ void kap_inhibitions_free_all(struct kap_topics *ts);
 /* `o` NULL: the row has no occurrence. */
 unsigned kap_owed_holds(struct kap_topics *ts, const struct kap_occurrence *o, const struct kap_event *ev,
                         int64_t wall_ns);
+bool kap_owed_is_held(const struct kap_handler *h, unsigned holds);
 /* Calls fn with the acknowledgement that the row has in any topic of its alert node. `wall_ns`: see kap_silences_taken(). */
 bool kap_owed_acknowledgement(struct kap_topics *ts, const struct kap_occurrence *o, int64_t wall_ns,
                               void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),

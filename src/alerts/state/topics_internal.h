@@ -84,7 +84,8 @@ struct kap_alert_table { /* see table_internal.h */
     /* of the leader */
     bool leads, inhibition_changed, topics_changed;
     uint64_t rounds; /* in which the rows of changed topics were woken */
-    struct kap_heap timers;
+    struct kap_heap timers, group_timers;
+    struct kap_map *groups;       /* see groups.c */
     uint64_t reviewed_revision;   /* of the schedules */
     int64_t ran_ns, polled_ns;    /* wall clock */
     struct kap_buf before, after; /* scratch */

@@ -1,6 +1,7 @@
 /* Why a handler is not sent the latest event of an ID. */
 #include "alerts/state/table_internal.h"
 
+#include "alerts/state/groups.h"
 #include "alerts/state/routing.h"
 #include "base/mem.h"
 
@@ -31,7 +32,8 @@ static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_h
         return KAP_UNSENT_DISABLED;
     if (!kap_handler_is_on(h, v->wall_ns))
         return KAP_UNSENT_HOURS;
-    const struct kap_alert_receipt *r = v->o ? kap_alert_receipt_find(v->o, h->name, h->destination.address) : NULL;
+    const uint64_t address = kap_handler_has_groups(h) ? kap_group_find_address(h, v->ev) : h->destination.address;
+    const struct kap_alert_receipt *r = v->o ? kap_alert_receipt_find(v->o, h->name, address) : NULL;
     if (r && kap_owed_is_refused(r, h))
         return KAP_UNSENT_REFUSED;
     if (kap_topic_explain_mismatch(v->topic, h, match, v->ev, mismatch))
@@ -40,6 +42,11 @@ static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_h
         return explain_inhibition(v, mismatch);
     if (v->o && v->o->level && kap_rule_is_stopped(v->ts, v->o->rule))
         return KAP_UNSENT_STOPPED;
+    if (r && r->is_behind && kap_handler_has_groups(h) &&
+        !kap_owed_is_held(h, kap_owed_holds(v->ts, v->o, v->ev, v->wall_ns))) {
+        kap_groups_explain_wait(h, v->ev, mismatch);
+        return KAP_UNSENT_MATCH;
+    }
     if (!v->o || v->ev->quiet || v->ev->no_external || !kap_handler_has_missed_row(h, v->o) ||
         kap_owed_holds(v->ts, v->o, v->ev, v->wall_ns))
         return KAP_UNSENT_NO_REASON;

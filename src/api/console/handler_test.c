@@ -2,6 +2,7 @@
  * does. */
 #include "api/console/handler_test.h"
 
+#include "alerts/notify/group_texts.h"
 #include "alerts/notify/http_send.h"
 #include "alerts/state/topics.h"
 #include "api/v1/resource.h"
@@ -36,18 +37,27 @@ static void reply_result(struct kap_request *rq, enum kap_verdict verdict, const
     kap_reply_body(rq, 200, NULL);
 }
 
+static enum kap_verdict send_event(const struct kap_api *api, const struct kap_handler *h, struct kap_event *ev,
+                                   struct kap_error *err)
+{
+    struct kap_handler_env env;
+    kap_topics_env(api->topics, h->type, &env);
+    env.links.is_summary = true; /* there is no alert that a link could lead to */
+    struct kap_event *sent = kap_handler_apply_texts(h, kap_event_ref(ev), &ev, 1, &env);
+    const enum kap_verdict verdict = kap_handler_attempt(h->type, h->options, &env, sent, err);
+    kap_event_unref(sent);
+    return verdict;
+}
+
 /* A service with incidents is sent the end of the one that this opens. */
 enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct kap_handler *h, struct kap_error *err)
 {
-    struct kap_handler_env env;
     struct kap_event *ev = test_event(api, h);
-    kap_topics_env(api->topics, h->type, &env);
-    env.links.is_summary = true; /* there is no alert that a link could lead to */
-    enum kap_verdict verdict = kap_handler_attempt(h->type, h->options, &env, ev, err);
+    enum kap_verdict verdict = send_event(api, h, ev, err);
     if (verdict == KAP_SENT && h->type->deliver == KAP_DELIVER_INCIDENT) {
         ev->previous = ev->level;
         ev->level = KAP_LEVEL_OK;
-        verdict = kap_handler_attempt(h->type, h->options, &env, ev, err);
+        verdict = send_event(api, h, ev, err);
     }
     kap_event_unref(ev);
     return verdict;

@@ -3,6 +3,7 @@
 
 #include "alerts/handlers/handlers.h"
 #include "alerts/notify/event_template.h"
+#include "alerts/notify/group_texts.h"
 #include "alerts/notify/service.h"
 #include "alerts/state/routing.h"
 #include "base/duration.h"
@@ -125,6 +126,16 @@ static void check_options(struct validation *v, const struct kap_handler *h)
         validation_find_handlers(v, targets.v[i]);
 }
 
+/* Other errors of a template, such as an index out of range, may be due to the imagined alert. */
+static void check_group(struct validation *v, const struct kap_handler *h)
+{
+    struct kap_error err;
+    if (kap_handler_try_texts(h, &err) != KAP_OK && strstr(err.msg, "can't evaluate field"))
+        validation_warn(v, "invalid", "%s", err.msg);
+    if (h->rules.repeat_ns && h->rules.repeat_ns < h->rules.group.interval_ns)
+        validation_warn(v, "invalid", "repeat: it is shorter than the group's interval, which counts instead");
+}
+
 void validation_check_handler(struct validation *v, const json_t *body)
 {
     struct kap_handler_spec spec = { 0 };
@@ -135,6 +146,7 @@ void validation_check_handler(struct validation *v, const json_t *body)
         validation_refuse(v, "invalid", err.msg);
     } else {
         check_options(v, h);
+        check_group(v, h);
         validation_check_service(v, h->type, h->options);
         validation_check_match(v, h, spec.match);
         if (strcmp(spec.kind, "aggregate") == 0 && kap_json_get_str(spec.options, "topic").n)

@@ -3,6 +3,7 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"
+#include "alerts/state/group_event.h"
 #include "base/mem.h"
 
 enum { SWEEP_MS = 5000 }; /* a silence may name an alert that never changes again */
@@ -129,10 +130,38 @@ void kap_alerts_store_silences(struct kap_alerts *a, struct kap_stored_silences 
 
 /* --- on threads of the dispatcher --- */
 
+/* The history of each alert shows the message of its group. */
+static void record_group_attempt(struct kap_history *history, struct kap_dispatch_try t,
+                                 const struct kap_dispatch_outcome *o)
+{
+    const size_t n = o->ev->nrows;
+    KAP_AUTO_FREE struct kap_event *events = KAP_ARRAY(struct kap_event, n + 1);
+    KAP_AUTO_FREE struct kap_dispatch_outcome *outcomes = KAP_ARRAY(struct kap_dispatch_outcome, n + 1);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_grouped_alert alert = kap_group_get_alert(o->ev, i);
+        events[i] = kap_event_borrow(o->ev);
+        events[i].id = alert.id;
+        events[i].task = alert.task;
+        events[i].message = alert.message;
+        events[i].level = alert.level;
+        events[i].time_ns = alert.time_ns;
+        events[i].rows += i;
+        events[i].nrows = 1;
+        outcomes[i] = *o;
+        outcomes[i].ev = &events[i];
+    }
+    t.outcomes = outcomes;
+    t.n = n;
+    kap_history_add_attempt(history, &t);
+}
+
 void alerts_tried(void *ctx, const struct kap_dispatch_try *t)
 {
     struct kap_alerts *a = ctx;
-    kap_history_add_attempt(a->opts.history, t);
+    struct kap_dispatch_try rest = *t;
+    for (; rest.n && kap_event_is_group(rest.outcomes->ev); rest.outcomes++, rest.n--)
+        record_group_attempt(a->opts.history, *t, rest.outcomes);
+    kap_history_add_attempt(a->opts.history, &rest);
     kap_alert_changes_wake(a->changes); /* to write the history, and a new key of links */
 }
 

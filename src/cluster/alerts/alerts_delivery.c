@@ -2,6 +2,7 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/group_event.h"
 #include "base/mem.h"
 
 /* --- events --- */
@@ -14,6 +15,7 @@ struct kap_delivery_event alerts_delivery_event(struct kap_event *ev)
     const bool derived = ev->published > 0 || ev->task.n == 0;
     /* A published event has the `sequence` of its origin in the log, so that is equal on all members too. */
     const bool is_of_entry = ev->is_of_entry || (ev->published > 0 && ev->task.n > 0);
+    const bool is_group = kap_event_is_group(ev); /* It must not become a state, also when it is read from the disk. */
     return (struct kap_delivery_event){ .source = { ev->source[0], ev->source[1] },
                                         .topic = ev->topic,
                                         .id = ev->id,
@@ -28,6 +30,8 @@ struct kap_delivery_event alerts_delivery_event(struct kap_event *ev)
                                         .previous = (int32_t)ev->previous,
                                         .tells_changes = ev->tells_changes && ev->recoverable && !derived,
                                         .derived = derived,
+                                        .again = is_group,
+                                        .is_owed = is_group,
                                         .note = ev->rule ? kap_sym_str(ev->rule) : KAP_STR(""),
                                         .form = ev };
 }
@@ -167,7 +171,8 @@ static void state_from_event(void *ctx, const struct kap_delivery_event *e)
     struct kap_event *ev = decode(ctx, e);
     if (!ev)
         return;
-    kap_topics_load(a->topics, e->topic, ev);
+    if (!kap_event_is_group(ev))
+        kap_topics_load(a->topics, e->topic, ev);
     kap_event_unref(ev);
 }
 
@@ -259,6 +264,32 @@ static void accepted_again(void *ctx, const struct kap_delivery_event *e, const 
     kap_event_unref(ev);
 }
 
+struct ended_group {
+    struct kap_alerts *a;
+    struct kap_str id;
+};
+
+static void note_grouped_result(void *ctx, const struct kap_notification_result *r)
+{
+    const struct ended_group *group = ctx;
+    kap_delivery_note_carried(group->a->delivery, r->row.topic, r->row.id, group->id);
+    alerts_note_result(group->a, r);
+}
+
+/* False: the event is not the message of a group. */
+static bool note_group_result(struct kap_alerts *a, const struct kap_delivery_event *e, struct kap_str handler,
+                              enum kap_send_result result, int64_t wall_ns)
+{
+    if (!kap_str_has_prefix(e->id, KAP_STR(KAP_GROUP_ID_PREFIX)))
+        return false;
+    struct kap_event *ev = e->form ? kap_event_ref(e->form) : decode(a, e);
+    const bool is_group = ev && kap_event_is_group(ev);
+    if (is_group)
+        kap_event_spread_result(ev, handler, result, wall_ns, note_grouped_result, &(struct ended_group){ a, e->id });
+    kap_event_unref(ev);
+    return is_group;
+}
+
 static void ended(void *ctx, const struct kap_delivery_event *e, struct kap_str handler,
                   enum kap_delivery_verdict verdict, int64_t wall_ns)
 {
@@ -269,6 +300,8 @@ static void ended(void *ctx, const struct kap_delivery_event *e, struct kap_str 
     const struct kap_alerts *a = ctx;
     if (a->dispatch)
         kap_dispatch_ended(a->dispatch, e->topic, handler, e->id);
+    if (note_group_result(ctx, e, handler, results[verdict], wall_ns))
+        return;
     alerts_note_result(ctx, &(struct kap_notification_result){ { e->topic, e->id },
                                                                handler,
                                                                kap_notification_tag(e->time_ns, level, e->nth),

@@ -1,6 +1,7 @@
 /* How events, commands and the outcomes of deliveries get from other threads to the loop. */
 #include "cluster/alerts/alerts_impl.h"
 
+#include "alerts/state/group_event.h"
 #include "alerts/state/rule.h"
 #include "base/duration.h"
 #include "base/expect.h"
@@ -21,6 +22,11 @@ static void post_inbox(struct kap_alerts *a)
 
 /* --- outcomes from the dispatcher --- */
 
+static void note_failure(void *a, const struct kap_notification_result *r)
+{
+    alerts_note_result(a, r);
+}
+
 static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
     if (o->verdict == KAP_RETRY)
@@ -28,13 +34,7 @@ static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outco
     if (o->verdict == KAP_GIVE_UP)
         kap_dead_letters_add(a->dead_letters, o->ev, o->handler, o->error, kap_clock_wall(a->opts.clock));
     if (o->verdict == KAP_RETRY && kap_delivery_decides(a->delivery)) /* other results come from the log */
-        alerts_note_result(
-            a, &(struct kap_notification_result){ { o->ev->topic, o->ev->id },
-                                                  o->handler,
-                                                  kap_notification_tag(o->ev->time_ns, o->ev->level, o->ev->nth),
-                                                  o->ev->level,
-                                                  KAP_RESULT_RETRYING,
-                                                  kap_clock_wall(a->opts.clock) });
+        kap_event_spread_result(o->ev, o->handler, KAP_RESULT_RETRYING, kap_clock_wall(a->opts.clock), note_failure, a);
     alerts_delivery_outcome(a, o);
 }
 

@@ -16,7 +16,7 @@ static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, stru
     struct kap_delivery_event e = alerts_delivery_event(kap_event_ref(ev));
     e.nth = ev->nth;
     e.note = note;
-    e.is_owed = kap_is_contact(handler) || ev->nth == KAP_NTH_ACKNOWLEDGEMENT;
+    e.is_owed |= kap_is_contact(handler) || ev->nth == KAP_NTH_ACKNOWLEDGEMENT;
     kap_delivery_notify(a->delivery, &e, &handler, handler.n > 0);
 }
 

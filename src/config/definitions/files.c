@@ -12,8 +12,8 @@
 
 #define FIRST_LINES 100
 
-static const char *const members[] = { "vars", "options", "id",    "template-id", "db",
-                                       "rp",   "dbrps",   "topic", "kind",        "match" };
+static const char *const members[] = { "vars",  "options", "id",   "template-id", "db",    "rp",
+                                       "dbrps", "topic",   "kind", "match",       "title", "text" };
 enum { NOT_TEXTS = 2 };
 
 /* Their values are texts, whatever they look like. */

@@ -196,6 +196,19 @@ void kap_delivery_note_late(struct kap_delivery *d, struct kap_str topic, struct
         c->delivered_late = true;
 }
 
+void kap_delivery_note_carried(struct kap_delivery *d, struct kap_str topic, struct kap_str id, struct kap_str carrier)
+{
+    struct chain *c = chain_find(d, topic, id), *by = chain_find(d, topic, carrier);
+    if (by)
+        by->is_carrier = true;
+    if (!c || !by)
+        return;
+    c->delivered_before &= by->delivered_before;
+    c->delivered = by->delivered;
+    c->sent_apart |= by->sent_apart;
+    chain_store(d, c);
+}
+
 void kap_delivery_forget(struct kap_delivery *d, struct kap_str topic, struct kap_str id)
 {
     struct chain *c = chain_find(d, topic, id);

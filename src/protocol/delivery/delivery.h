@@ -277,6 +277,8 @@ bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, s
                           enum kap_delivery_verdict verdict);
 /* An event of this ID has left after its lease may have ended. If another view has delivered one meanwhile, the newest is sent again. */
 void kap_delivery_note_late(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
+/* During ended(): the delivery of the ID `carrier`, which has no state, counts as one of `id` too. */
+void kap_delivery_note_carried(struct kap_delivery *d, struct kap_str topic, struct kap_str id, struct kap_str carrier);
 
 /* All listed members, after any change. The list may contain this member. Listed as KAP_LIFE_UNKNOWN, this
  * member does not have the definitions of handlers yet; it does not lead until it has them, or for five seconds. */

@@ -247,6 +247,7 @@ struct chain {             /* the events of one event ID; there may be hundreds 
     bool held_back : 1;        /* a silence held its latest event back, so no handler was sent it */
     bool sent_apart : 1;       /* an event has left this machine since the view last had all members */
     bool is_retracted : 1;     /* see apart_retracts_state() */
+    bool is_carrier : 1;       /* see kap_delivery_note_carried() */
     uint64_t delivered : 48;   /* the log entry at which the latest delivery ended.. */
     uint32_t delivered_key;    /* ..and the event that it delivered */
     struct output_id output;   /* see struct latest */

@@ -105,6 +105,10 @@ void sources_forget(struct kap_delivery *d)
         kap_table_remove(&d->sources.by_key, s->key.lo, s);
         kap_small_free(s);
     }
+    i = 0;
+    for (struct chain *c; (c = kap_table_next(&d->pending.chains, &i));)
+        if (c->is_carrier) /* The driver forgets only the IDs that have a state. */
+            kap_delivery_forget(d, chain_topic(c), chain_id(c));
     kap_table_fit(&d->sources.by_key);
     chains_fit(d);
 }

@@ -24,10 +24,13 @@ WEIGHTS = {'ack': 14, 'release': 10, 'silence': 5, 'unsilence': 8, 'override': 2
            'change-id': 1, 'add-handler': 2, 'rename-handler': 2, 'change-handler': 1, 'remove-handler': 1, 'outage': 3, 'stop': 3, 'kill': 3,
            'storm': 2, 'partition': 1}
 TRAITS = ('oncall', 'late', 'ahead', 'rare', 'inhibit', 'no-recoveries', 'count', 'batch', 'shared', 'barrier', 'failing-contact',
-          'ack-worse', 'ack-end', 'silence-end', 'quick-release', 'overlap', 'named-twice')
+          'ack-worse', 'ack-end', 'silence-end', 'quick-release', 'overlap', 'named-twice', 'groups')
 TICK, SECONDS, STEADY = .5, 40, 5  # STEADY: a level lasts for at least so many accepted points
 IDLE = 5  # seconds after which the barrier deletes a silent host
 ACTIONS = (*WEIGHTS, *TRAITS)
+GROUPING = {'group': {'by': ['alertname'], 'wait': '500ms', 'interval': '1s'},
+            'title': '{{ range .Alerts }}{{ if eq .Status "firing" }}{{ .Labels.severity | toUpper }} {{ .Annotations.summary }}'
+                     '{{ else }}OK {{ .Labels.id }}{{ end }};{{ end }}'}
 RESPONSE_WITHIN = 25  # seconds
 CONFIG = '''[[influxdb]]
 enabled = true
@@ -309,15 +312,15 @@ class Night:
         body: dict[str, Any] = {'id': id, 'kind': 'oncall', 'options': {'schedule': 'team'}}
         if to:
             options = {'post': {'url': f'{self.services.url}post/{to.name}'}, 'slack': {'channel': '#' + to.name}, 'pagerduty2': {'routing-key': to.name}}
-            body |= {'kind': to.kind, 'options': options[to.kind]}
+            body |= {'kind': to.kind, 'options': options[to.kind]} | (GROUPING if to.groups else {})
         ask(self.member(), 'PUT' if former else 'POST', f'alerts/topics/{topic}/handlers' + f'/{former}' * bool(former), body)
         self.handlers.pop(former, None)
         self.handlers[id] = topic, to
 
-    def add_handler(self, topic: str = '', kind: str = '', former: str = '') -> None:
+    def add_handler(self, topic: str = '', kind: str = '', former: str = '', groups: bool = False) -> None:
         rule = self.r.choice(self.rules)
         topic, kind = topic or rule.name, kind or self.r.choice(rule.kinds)
-        to = Receiver(f'{kind}-{next(self.serial)}', kind, topic, Span(self.record.now()))
+        to = Receiver(f'{kind}-{next(self.serial)}' + '-groups' * groups, kind, topic, Span(self.record.now()), groups)
         self.record.receivers.append(to)
         self.record.note(to.name, 'the handler is given this destination' if former else 'the handler is defined')
         self.put_handler(former or to.name, topic, to, former)
@@ -335,7 +338,7 @@ class Night:
             to.life.end = self.record.now()
             self.record.note(to.name, 'the handler is given another destination' if replace else 'the handler is removed')
             if replace:
-                self.add_handler(to.topic, to.kind, id)
+                self.add_handler(to.topic, to.kind, id, to.groups)
             else:
                 ask(self.member(), 'DELETE', f'alerts/topics/{self.handlers.pop(id)[0]}/handlers/{id}')
 
@@ -424,6 +427,8 @@ class Night:
         for rule in self.rules:
             for kind in rule.kinds:
                 self.add_handler(rule.name, kind)
+                if 'groups' in self.has and rule.name in ('cpu', 'disk', 'app', 'ping') and kind != 'slack':
+                    self.add_handler(rule.name, kind, groups=True)
             if 'oncall' in self.has and rule.name not in ('swap', 'up'):
                 self.put_handler('page-' + rule.name, rule.name, None)
         for member in self.members:

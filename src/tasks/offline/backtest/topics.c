@@ -1,5 +1,6 @@
 #include "tasks/offline/backtest/topics.h"
 
+#include "alerts/state/group_event.h"
 #include "alerts/state/rule.h"
 #include "alerts/state/topics.h"
 #include "base/map.h"
@@ -114,7 +115,7 @@ static bool combines(const struct kap_rule_topics *t, const struct kap_handler *
     for (const struct kap_handler_type *const *type = t->b->registry->handlers; *type; type++)
         if (strcmp((*type)->kind, h->type->kind) == 0 && (*type)->send_many)
             return false;
-    return t->b->single_messages && h->rules.deliver == KAP_DELIVER_NEWEST && !h->varies;
+    return t->b->single_messages && h->rules.deliver == KAP_DELIVER_NEWEST && !h->varies && !kap_handler_has_groups(h);
 }
 
 static void call(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str topic, struct kap_str id)
@@ -137,15 +138,16 @@ static void call(struct kap_rule_topics *t, const struct kap_event *ev, struct k
     kap_handler_unref(h);
 }
 
+static void note_result(void *topics, const struct kap_notification_result *r)
+{
+    (void)kap_topics_result(topics, r);
+}
+
 /* The endpoint accepts it. */
 static void report(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str id)
 {
     call(t, ev, ev->topic, id);
-    const struct kap_notification_result sent = {
-        { ev->topic, ev->id }, id,       kap_notification_tag(ev->time_ns, ev->level, ev->nth), ev->level,
-        KAP_RESULT_SENT,       t->now_ns
-    };
-    (void)kap_topics_result(t->topics, &sent);
+    kap_event_spread_result(ev, id, KAP_RESULT_SENT, t->now_ns, note_result, t->topics);
 }
 
 static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)

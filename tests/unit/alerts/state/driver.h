@@ -10,6 +10,7 @@
 #include "test.h"
 #include "sample.h"
 
+#include "alerts/state/group_event.h"
 #include "alerts/state/rule.h"
 #include "alerts/state/topics.h"
 #include "base/yaml.h"
@@ -23,7 +24,8 @@ struct notification {
     const struct kap_sym *topic, *id, *handler, *url;
     enum kap_level level, previous;
     uint32_t tag;
-    bool is_late; /* it is not that of a new event */
+    bool is_late;            /* it is not that of a new event */
+    struct kap_event *group; /* the message of a group, while it is in the outbox; else NULL */
 };
 
 struct world {
@@ -216,12 +218,22 @@ static inline struct kap_row_name row_at(const struct world *w, size_t i)
     return (struct kap_row_name){ kap_sym_str(w->rows[i][0]), kap_sym_str(w->rows[i][1]) };
 }
 
-static inline void enqueue(struct world *w, const struct kap_event *ev, struct kap_str handler, bool is_late)
+/* Appends "(x -y)": x is open, and y has ended. */
+static inline void list_alerts(const struct kap_event *group, struct kap_buf *out)
 {
-    struct kap_event_state state;
+    for (size_t i = 0; i < group->nrows; i++) {
+        const struct kap_grouped_alert a = kap_group_get_alert(group, i);
+        kap_buf_addf(out, "%s%s%.*s", i ? " " : "(", a.level ? "" : "-", KAP_STR_ARG(a.id));
+    }
+    kap_buf_addc(out, ')');
+}
+
+static inline void enqueue(struct world *w, struct kap_event *ev, struct kap_str handler, bool is_late)
+{
+    struct kap_event_state state = { .time_ns = ev->time_ns };
     struct kap_handler *h = kap_topics_handler(leader(w), ev->topic, handler);
     assert_non_null(h);
-    assert_true(kap_topics_state(leader(w), ev->topic, ev->id, &state, NULL));
+    assert_true(kap_event_is_group(ev) || kap_topics_state(leader(w), ev->topic, ev->id, &state, NULL));
     w->last = (struct notification){ kap_sym(ev->topic),
                                      kap_sym(ev->id),
                                      kap_sym(handler),
@@ -229,12 +241,15 @@ static inline void enqueue(struct world *w, const struct kap_event *ev, struct k
                                      ev->level,
                                      ev->previous,
                                      kap_notification_tag(state.time_ns, ev->level, ev->nth),
-                                     is_late };
+                                     is_late,
+                                     kap_event_is_group(ev) ? kap_event_ref(ev) : NULL };
     kap_handler_unref(h);
     KAP_GROW(w->outbox, w->outbox_cap, w->npending + 1);
     w->outbox[w->npending++] = w->last;
     kap_buf_addf(&w->sent, "%s%s:%s", w->sent.n ? " " : "", w->last.url->s,
                  ev->nth == KAP_NTH_ACKNOWLEDGEMENT ? "acknowledged" : kap_level_name(ev->level));
+    if (w->last.group)
+        list_alerts(ev, &w->sent);
     kap_buf_reset(&w->message);
     kap_buf_add(&w->message, ev->message);
     if (w->on_queued)
@@ -253,7 +268,8 @@ static inline void log_notification(void *ctx, struct kap_event *ev, struct kap_
 {
     KAP_AUTO_BUF struct kap_buf packed = { 0 };
     kap_event_encode(ev, &packed);
-    log_event(ctx, &packed, note, false);
+    if (note.n)
+        log_event(ctx, &packed, note, false);
     enqueue(ctx, ev, handler, true);
 }
 
@@ -284,16 +300,24 @@ static inline bool is_among(const struct kap_sym *url, const char *prefix)
     return prefix && kap_str_has_prefix(kap_sym_str(url), kap_str(prefix));
 }
 
+static inline void log_result(void *w, const struct kap_notification_result *r)
+{
+    const bool is_shown = kap_topics_result(leader(w), r);
+    if (r->result != KAP_RESULT_RETRYING)
+        (void)kap_topics_result(follower(w), r);
+    else if (is_shown)
+        log_row(w, r->row, 0);
+}
+
 static inline void report(struct world *w, const struct notification *n, enum kap_send_result result)
 {
     const struct kap_notification_result r = {
         { kap_sym_str(n->topic), kap_sym_str(n->id) }, kap_sym_str(n->handler), n->tag, n->level, result, w->now_ns
     };
-    const bool is_shown = kap_topics_result(leader(w), &r);
-    if (result != KAP_RESULT_RETRYING)
-        (void)kap_topics_result(follower(w), &r);
-    else if (is_shown)
-        log_row(w, r.row, 0);
+    if (n->group)
+        kap_event_spread_result(n->group, r.handler, result, w->now_ns, log_result, w);
+    else
+        log_result(w, &r);
     if (w->on_ended)
         w->on_ended(w, n, result);
 }
@@ -312,6 +336,8 @@ static inline bool deliver(struct world *w)
                                                 : KAP_RESULT_SENT);
         if (fails)
             w->outbox[left++] = one;
+        else
+            kap_event_unref(one.group);
     }
     w->npending = left;
     return left < n;
@@ -432,6 +458,8 @@ static inline void world_free(struct world *w)
     kap_buf_done(&w->sent);
     kap_buf_done(&w->message);
     kap_buf_done(&w->covered);
+    for (size_t i = 0; i < w->npending; i++)
+        kap_event_unref(w->outbox[i].group);
     kap_free(w->outbox);
     kap_free(w);
 }

@@ -10,13 +10,16 @@
  *   - the person on call is notified of each alert that is not held
  *   - no pager is sent an end while an alert with that ID is open there
  *   - a new leader finds nothing that the previous one has missed
- *   - after the faults each destination has the level of its row, and at last no pager has an open incident */
+ *   - after the faults each destination has the level of its row, and at last no pager has an open incident
+ *   - the message of a group lists exactly its open alerts that are not held, and comes no sooner than its interval
+ *   - the incident of a group is closed with its last alert, and not before */
 #include "driver.h"
 #include "seeded.h"
 
 #include "alerts/state/topics_internal.h"
 
-enum { TOPICS = 2, IDS = 2, GROUPS = 2, URLS = 32, INPUTS = 60 };
+enum { TOPICS = 2, IDS = 2, GROUPS = 2, URLS = 32, INPUTS = 60, BUNDLES = 64 };
+#define INTERVAL_NS (5 * KAP_MINUTE)
 static const char *const topics[TOPICS] = { "t", "u" }, *const ids[IDS] = { "x", "y" };
 
 struct at_endpoint {     /* of one row */
@@ -35,7 +38,20 @@ struct row {
     struct at_endpoint at[URLS];
 };
 
+struct bundle { /* a group of a handler; "group" alone is that of an alert node */
+    const struct kap_sym *id, *url;
+    size_t topic;
+    int64_t queued_ns; /* its latest message; 0: the next one may come at any time */
+    enum kap_level level, accepted[IDS];
+    int64_t listed_ns[IDS]; /* when a message with that problem was queued; 0: it was refused */
+    bool has_refused;
+};
+
 static struct model {
+    struct bundle bundles[BUNDLES];
+    struct {
+        const char *url, *by, *rules; /* url NULL: there is no such handler */
+    } grouping[TOPICS];
     struct row rows[TOPICS][IDS];
     int64_t silenced_until_ns[TOPICS];
     const struct kap_sym *urls[URLS];
@@ -95,8 +111,61 @@ static void check_end(const struct notification *n)
     }
 }
 
+static struct bundle *find_bundle(const struct notification *n)
+{
+    size_t i = 0;
+    while (m.bundles[i].id && m.bundles[i].id != n->id)
+        assert_in_range(++i, 0, BUNDLES - 1);
+    if (!m.bundles[i].id)
+        m.bundles[i] = (struct bundle){ n->id, n->url, topic_of(n) };
+    return &m.bundles[i];
+}
+
+static void check_bundle(const struct world *w, const struct notification *n)
+{
+    struct bundle *b = find_bundle(n);
+    bool is_firing[IDS] = { false };
+    TRACE(w, "    %s %s: %s to %s", n->topic->s, n->id->s, n->group->message.p, n->url->s);
+    assert_true(n->level == KAP_LEVEL_OK || w->now_ns - b->queued_ns >= INTERVAL_NS);
+    b->queued_ns = n->level != KAP_LEVEL_OK && strcmp(m.grouping[b->topic].by, "severity") != 0 ? w->now_ns : 0;
+    for (size_t i = 0; i < n->group->nrows; i++) {
+        const struct kap_grouped_alert a = kap_group_get_alert(n->group, i);
+        assert_int_equal(a.level, m.rows[b->topic][a.id.p[0] - 'x'].level);
+        is_firing[a.id.p[0] - 'x'] = a.level != KAP_LEVEL_OK;
+    }
+    for (size_t i = 0; i < IDS; i++) {
+        const struct row *r = &m.rows[b->topic][i];
+        const bool is_free = r->level != KAP_LEVEL_OK && !r->acknowledged && !is_silenced(w, b->topic);
+        if (is_firing[i] || (n->level != KAP_LEVEL_OK && !*m.grouping[b->topic].by))
+            assert_int_equal(is_firing[i], is_free);
+        if (is_firing[i])
+            b->listed_ns[i] = w->now_ns;
+        if (n->level == KAP_LEVEL_OK && is_pager(n->url))
+            assert_true(r->level == KAP_LEVEL_OK || b->listed_ns[i] < r->began_ns);
+    }
+}
+
+static void note_bundle_result(const struct notification *n, enum kap_send_result result)
+{
+    struct bundle *b = find_bundle(n);
+    b->has_refused = result == KAP_RESULT_REFUSED;
+    if (b->has_refused) {
+        b->queued_ns = b->listed_ns[0] = b->listed_ns[1] = 0;
+        return;
+    }
+    b->level = n->level;
+    for (size_t i = 0; i < n->group->nrows; i++) {
+        const struct kap_grouped_alert a = kap_group_get_alert(n->group, i);
+        b->accepted[a.id.p[0] - 'x'] = a.level;
+    }
+}
+
 static void on_queued(struct world *w, const struct notification *n)
 {
+    if (n->group) {
+        check_bundle(w, n);
+        return;
+    }
     struct row *r = &m.rows[topic_of(n)][id_of(n)];
     struct at_endpoint *at = &r->at[url_number(n->url)];
     TRACE(w, "    %s %s: %s to %s", n->topic->s, n->id->s, kap_level_name(n->level), n->url->s);
@@ -120,6 +189,10 @@ static void on_queued(struct world *w, const struct notification *n)
 
 static void on_ended(struct world *w, const struct notification *n, enum kap_send_result result)
 {
+    if (n->group) {
+        note_bundle_result(n, result);
+        return;
+    }
     struct row *r = &m.rows[topic_of(n)][id_of(n)];
     struct at_endpoint *at = &r->at[url_number(n->url)];
     at->has_refused = result == KAP_RESULT_REFUSED;
@@ -225,12 +298,26 @@ static void raise_event(struct world *w, size_t topic, size_t id, size_t group, 
         r->at[i].told = KAP_LEVEL_OK; /* another row may have to send the end */
 }
 
+static void put_grouping_handler(struct world *w, size_t t)
+{
+    const char *url = m.grouping[t].url;
+    KAP_AUTO_FREE char *rules = kap_asprintf(", group: {by: [%s]}%s", m.grouping[t].by, m.grouping[t].rules);
+    TRACE(w, "%s: groups go to %s%s", topics[t], url ? url : "nobody", rules);
+    for (size_t i = 0; i < BUNDLES; i++)
+        m.bundles[i].queued_ns = 0;
+    if (url)
+        define(w, topics[t], "groups", strstr(url, "pager") ? "pager" : "chat", url, rules);
+    else
+        undefine(w, topics[t], "groups");
+}
+
 /* Both topics use the same pagers. */
 static void put_handlers(struct world *w, size_t t)
 {
     const char *const kinds[] = { "chat", "pager", "oncall" };
     const char *const urls[] = { m.handlers[t].chat, m.handlers[t].pager, m.handlers[t].escalates ? "ops" : NULL };
     const char *const rules[] = { m.handlers[t].chat_rules, m.handlers[t].pager_rules, "" };
+    put_grouping_handler(w, t);
     for (size_t i = 0; i < KAP_COUNT(kinds); i++) {
         TRACE(w, "%s: %s is %s%s", topics[t], kinds[i], urls[i] ? urls[i] : "removed", rules[i]);
         if (urls[i])
@@ -248,6 +335,9 @@ static void change_handlers(struct world *w, struct kap_random *random, size_t t
     m.handlers[t].chat_rules = ONE_OF(random, RULES);
     m.handlers[t].pager_rules = ONE_OF(random, RULES);
     m.handlers[t].escalates = kap_random_below(random, 4) > 0;
+    m.grouping[t].url = ONE_OF(random, "chat3", "chat3", "pager3", "pager3", "pager4", NULL);
+    m.grouping[t].by = ONE_OF(random, "", "", "", "'...'", "severity");
+    m.grouping[t].rules = ONE_OF(random, RULES);
 #undef RULES
     put_handlers(w, t);
 }
@@ -356,12 +446,22 @@ static void end_faults(struct world *w)
     jump(w, 36 * KAP_HOUR - w->now_ns % (24 * KAP_HOUR)); /* noon */
 }
 
+static bool has_bundle_with(size_t t, size_t id, enum kap_level level)
+{
+    for (const struct bundle *b = m.bundles; b < m.bundles + BUNDLES && b->id; b++)
+        if (b->topic == t && b->url == kap_sym_c(m.grouping[t].url) && b->level >= level && b->accepted[id] == level)
+            return true;
+    return false;
+}
+
 static void check_levels(void)
 {
     for (size_t t = 0; t < TOPICS; t++)
         for (size_t i = 0; i < IDS; i++) {
             const struct row *r = &m.rows[t][i];
             const char *chat = m.handlers[t].chat, *pager = m.handlers[t].pager;
+            if (m.grouping[t].url && r->level != KAP_LEVEL_OK)
+                assert_true(has_bundle_with(t, i, r->level));
             if (chat && r->latest != KAP_LEVEL_OK)
                 assert_int_equal(r->at[url_number(kap_sym_c(chat))].accepted, r->latest);
             if (!pager || r->level == KAP_LEVEL_OK)
@@ -385,7 +485,12 @@ static void check_all_ended(struct world *w)
             if ((is_pager(m.urls[u]) || strchr(m.urls[u]->s, '/')) && m.incidents[u][i] && !has_refused)
                 fail_msg("%s keeps the problem %s", m.urls[u]->s, ids[i]);
         }
+    jump(w, INTERVAL_NS);
+    for (const struct bundle *b = m.bundles; b < m.bundles + BUNDLES && b->id; b++)
+        if (is_pager(b->url) && b->level != KAP_LEVEL_OK && !b->has_refused)
+            fail_msg("%s keeps the incident %s", b->url->s, b->id->s);
     jump(w, 2 * KAP_HOUR);
+    assert_int_equal(kap_map_len(leader(w)->table.groups), 0);
     assert_int_equal(leader(w)->table.by_alert.n, 0);
 }
 

@@ -1,0 +1,266 @@
+/* Turns the message of a group, or an event for a handler with own texts, into an event that any kind of handler can send. */
+#include "alerts/notify/group_texts.h"
+
+#include "alerts/notify/group_data.h"
+#include "alerts/state/group_event.h"
+#include "base/mem.h"
+#include "base/problems.h"
+
+enum {
+    TITLE_BYTES = 4096,
+    LINES = 20,       /* alerts in the default text */
+    LINE_BYTES = 300, /* of the message in such a line */
+};
+
+/* How a kind of handler shows the texts. Each handler cuts them further to the limits of its service. */
+struct form {
+    bool is_html;
+    bool joins; /* It does not show details, so the message has the text too. */
+    size_t text_bytes;
+    size_t series; /* alerts that stay in the data of the event */
+};
+
+static struct form find_form(const struct kap_handler_type *type)
+{
+    static const char *const unlimited[] = { "post", "log", "exec", "tcp" };
+    for (size_t i = 0; i < KAP_COUNT(unlimited); i++)
+        if (strcmp(type->kind, unlimited[i]) == 0)
+            return (struct form){ .text_bytes = 1 << 20, .series = SIZE_MAX };
+    if (strcmp(type->kind, "smtp") == 0)
+        return (struct form){ .is_html = true, .text_bytes = 1 << 20, .series = LINES };
+    if (type->deliver == KAP_DELIVER_NEWEST)
+        return (struct form){ .joins = true, .text_bytes = 40000, .series = LINES };
+    return (struct form){ .joins = strcmp(type->kind, "victorops") == 0, .text_bytes = 10000, .series = LINES };
+}
+
+/* --- definitions --- */
+
+static enum kap_status parse_text(const char *name, const char *text, bool is_html, struct kap_template **ret,
+                                  struct kap_error *err)
+{
+    const unsigned flags = KAP_TEMPLATE_ALERTMANAGER | (is_html ? KAP_TEMPLATE_HTML : 0);
+    if (!text || !*text)
+        return KAP_OK;
+    KAP_TRY(kap_template_check(name, kap_str(text), flags, err));
+    return kap_template_new(name, kap_str(text), flags, ret, err);
+}
+
+enum kap_status kap_handler_parse_texts(struct kap_handler *h, const struct kap_handler_spec *spec,
+                                        struct kap_error *err)
+{
+    const struct kap_handler_type *type = h->type;
+    KAP_TRY(parse_text("title", spec->title, false, &h->title, err));
+    KAP_TRY(parse_text("text", spec->text, find_form(type).is_html, &h->text, err));
+    if ((type->internal || type->escalates) && (h->title || h->text || kap_handler_has_groups(h)))
+        return kap_fail(err, KAP_EINVAL,
+                        "a handler of the kind %s sends no messages itself, and cannot have a group, a title or a text",
+                        type->kind);
+    if (type->alert_per_level && kap_handler_has_groups(h))
+        return kap_fail(err, KAP_EINVAL, "a handler of the kind %s cannot have a group: its service groups the alerts",
+                        type->kind);
+    return KAP_OK;
+}
+
+enum kap_status kap_handler_try_texts(const struct kap_handler *h, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_str name = KAP_STR("test");
+    const struct kap_event alert = {
+        .topic = name, .task = name, .id = name, .name = name, .message = name, .level = KAP_LEVEL_CRITICAL
+    };
+    const struct kap_event *const alerts[] = { &alert };
+    const struct kap_handler_env env = { .console_url = name, .links.handler = h->id };
+    const struct kap_tvalue dot = kap_t_struct(kap_group_data_new(alerts, 1, &env, arena)->dot);
+    if (h->title)
+        KAP_TRY(kap_template_render(h->title, dot, arena, &out, err));
+    return h->text ? kap_template_render(h->text, dot, arena, &out, err) : KAP_OK;
+}
+
+/* --- the default text --- */
+
+static bool is_in_text(struct kap_str text, struct kap_str part)
+{
+    return text.n && memmem(text.p, text.n, part.p, part.n);
+}
+
+/* "CRITICAL: Disk is full (instance=db1)", with the labels that neither the message nor the title has. */
+static void add_line(const struct kap_event *group, const struct kap_grouped_alert *a, struct kap_buf *out)
+{
+    const struct kap_str message = kap_utf8_cut(a->message, LINE_BYTES);
+    const char *level = a->level == KAP_LEVEL_OK ? "Resolved" : kap_level_name(a->level);
+    const bool is_of_task = kap_tags_get(a->labels, kap_sym_c("topic")) && kap_tags_get(a->labels, kap_sym_c("id"));
+    size_t n = 0;
+    if (!is_in_text(message, kap_str(level)))
+        kap_buf_addf(out, "%s: ", level);
+    /* A value that was cut would not be recognised as data, and could act as markup. */
+    kap_buf_add(out, message.n == a->message.n ? message : a->id);
+    for (const struct kap_tag *l = a->labels->v; l < a->labels->v + a->labels->n && message.n == a->message.n; l++) {
+        const struct kap_str name = kap_sym_str(l->key);
+        const bool is_known = kap_str_is(name, "severity") ||
+                              (is_of_task && (kap_str_is(name, "id") || kap_str_is(name, "topic")));
+        if (!is_known && !kap_tags_get(group->tags, l->key) && !is_in_text(message, l->val))
+            kap_buf_addf(out, "%s%s=%.*s", n++ ? ", " : " (", l->key->s, KAP_STR_ARG(l->val));
+    }
+    if (n)
+        kap_buf_addc(out, ')');
+}
+
+/* The worst alerts come first. */
+static void add_default_text(const struct kap_event *group, struct kap_buf *out)
+{
+    size_t n = 0;
+    for (int level = KAP_LEVEL_CRITICAL; level >= KAP_LEVEL_OK; level--)
+        for (size_t i = 0; i < group->nrows && n < LINES; i++) {
+            const struct kap_grouped_alert a = kap_group_get_alert(group, i);
+            if ((int)a.level != level)
+                continue;
+            if (n++)
+                kap_buf_addc(out, '\n');
+            add_line(group, &a, out);
+        }
+    const size_t left = group->nrows + kap_group_count_omitted(group) - n;
+    if (left)
+        kap_buf_addf(out, "\nand %zu more", left);
+}
+
+static void add_plain_text(struct kap_str text, bool is_html, struct kap_buf *out)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        const char c = text.p[i];
+        if (is_html && (c == '&' || c == '<' || c == '\n'))
+            kap_buf_adds(out, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "<br>\n");
+        else
+            kap_buf_addc(out, c);
+    }
+}
+
+/* --- rendering --- */
+
+/* Cuts after a line if one ends near the limit. */
+static struct kap_str cut_text(struct kap_str text, size_t most, bool is_cut, struct kap_arena *arena)
+{
+    static const char ellipsis[] = "\xe2\x80\xa6";
+    if (text.n <= most && !is_cut)
+        return kap_arena_str(arena, text);
+    text = kap_utf8_cut(text, most - strlen(ellipsis));
+    const char *line_end = memrchr(text.p, '\n', text.n);
+    if (line_end && (size_t)(line_end - text.p) > text.n / 2)
+        text.n = (size_t)(line_end - text.p) + 1;
+    return kap_str(kap_arena_printf(arena, "%.*s%s", KAP_STR_ARG(text), ellipsis));
+}
+
+/* A large group may exceed the limits of templates. The text then ends there. False: there is no template, or it has failed. */
+static bool render_text(const struct kap_template *t, const struct kap_event *ev, size_t most, struct kap_str *ret,
+                        struct kap_error *err)
+{
+    if (!t)
+        return false;
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    KAP_AUTO_ARENA struct kap_arena *scratch = kap_arena_new();
+    struct kap_error why;
+    const enum kap_status status = kap_template_render(t, kap_t_struct(ev->group_data->dot), scratch, &out, &why);
+    if (status != KAP_OK && (status != KAP_ELIMIT || out.n == 0)) {
+        *err = why;
+        return false;
+    }
+    *ret = cut_text(kap_buf_str(&out), most, status != KAP_OK, ev->arena);
+    return true;
+}
+
+static void report_failure(const struct kap_handler *h, struct kap_str topic, const struct kap_error *err)
+{
+    KAP_AUTO_FREE char *subject = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(h->id));
+    if (err->msg[0])
+        kap_problem_raise(KAP_PROBLEM_TEXT_FAILS, kap_str(subject), "The handler %s sends a default text: %s", subject,
+                          err->msg);
+    else
+        kap_problem_end(KAP_PROBLEM_TEXT_FAILS, kap_str(subject));
+}
+
+/* A chat that has only a `text` shows no title. */
+static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct kap_group_data *data,
+                      struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf plain = { 0 }, text = { 0 };
+    const struct form form = find_form(h->type);
+    const bool has_text = render_text(h->text, ev, form.text_bytes, &data->text, err);
+    if (!render_text(h->title, ev, TITLE_BYTES, &data->title, err) && (!has_text || !form.joins))
+        data->title = ev->message;
+    if (!has_text && kap_event_is_group(ev))
+        add_default_text(ev, &plain);
+    if (err->msg[0])
+        kap_buf_addf(&plain, "\n%s", err->msg);
+    kap_buf_add(&text, data->text);
+    add_plain_text(kap_buf_str(&plain), form.is_html, &text);
+    data->text = cut_text(kap_buf_str(&text), form.text_bytes, false, ev->arena);
+    if (has_text || data->text.n) {
+        ev->details = data->text;
+        ev->whole_details = false;
+    }
+    if (form.joins && kap_str_trim(data->text).n)
+        ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s%s%.*s", KAP_STR_ARG(data->title),
+                                               data->title.n ? "\n" : "", KAP_STR_ARG(data->text)));
+    else if (kap_str_trim(data->title).n)
+        ev->message = data->title;
+}
+
+/* --- the event --- */
+
+static void set_common_data(struct kap_event *ev)
+{
+    const struct kap_tmap *labels = ev->group_data->common_labels, *annotations = ev->group_data->common_annotations;
+    struct kap_tag *tags = KAP_ARENA_ARRAY(ev->arena, struct kap_tag, labels->n + 1);
+    const struct kap_str *name = kap_tags_get(ev->tags, kap_sym_c("alertname"));
+    ev->name = ev->task = name ? kap_arena_str(ev->arena, *name)
+                               : ev->topic; /* Some services identify incidents by it. */
+    for (size_t i = 0; i < labels->n; i++)
+        tags[i] = (struct kap_tag){ kap_sym(labels->v[i].key), labels->v[i].v.s };
+    kap_tags_unref(ev->tags);
+    ev->tags = kap_tags_new(tags, labels->n);
+    ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, annotations->n + 1);
+    ev->nfields = annotations->n;
+    for (size_t i = 0; i < annotations->n; i++)
+        ev->fields[i] = (struct kap_field){ kap_sym(annotations->v[i].key), kap_value_s(annotations->v[i].v.s) };
+}
+
+/* A message to people about one alert has the links of that alert. */
+static void adapt_group(const struct kap_handler *h, struct kap_event *ev, struct kap_link_env *links)
+{
+    const size_t series = find_form(h->type).series;
+    links->is_summary = ev->nrows != 1 || h->type->deliver != KAP_DELIVER_NEWEST;
+    if (!links->is_summary)
+        ev->id = kap_group_get_alert(ev, 0).id;
+    ev->group = ev->group_data->key;
+    set_common_data(ev);
+    while (ev->nrows > series)
+        kap_row_free(ev->rows[--ev->nrows]);
+}
+
+static struct kap_event *copy_event(const struct kap_event *ev)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    struct kap_event *copy;
+    kap_event_encode(ev, &packed);
+    return kap_event_decode(kap_buf_str(&packed), &copy, NULL) == KAP_OK ? copy : NULL;
+}
+
+struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct kap_event *ev,
+                                          struct kap_event *const *alerts, size_t n, struct kap_handler_env *env)
+{
+    const bool applies = h->title || h->text || kap_handler_has_groups(h) || kap_event_is_group(ev);
+    struct kap_event *copy = applies ? copy_event(ev) : NULL;
+    if (!copy)
+        return ev;
+    struct kap_error err = { 0 };
+    struct kap_group_data *data = kap_group_data_new((const struct kap_event *const *)alerts, n, env, copy->arena);
+    copy->group_data = data;
+    env->links.title = kap_event_is_group(ev) ? copy->message : kap_arena_str(copy->arena, env->links.title);
+    set_texts(h, copy, data, &err);
+    if (env->attempt) /* A test message shows the error to its sender. */
+        report_failure(h, ev->topic, &err);
+    if (kap_event_is_group(ev))
+        adapt_group(h, copy, &env->links);
+    kap_event_unref(ev);
+    return copy;
+}

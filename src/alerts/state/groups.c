@@ -1,0 +1,370 @@
+/* A handler with `group` is sent no event by itself. Its receipts fall behind, as during any hold, until their group is due: `wait`
+ * after the group's oldest alert began, and then once in each `interval`.
+ *
+ * The address of such a receipt is a hash of the handler, its destination and the group's labels. So a *group* is the rows that have
+ * a receipt with one address, and its times follow from these rows. Only the leader has an index of the groups, which the reviews of
+ * the rows fill. It names the members by their IDs, and drops those that have left when it next looks at the group.
+ *
+ * If an alert gets another address, its receipt moves. A pinned one stays too, and keeps its incident open until the alert ends. */
+#include "alerts/state/groups.h"
+
+#include "alerts/notify/destination.h"
+#include "alerts/state/encoding.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+#include <assert.h>
+
+#define FORMER_INTERVAL_NS KAP_S /* of a group whose handler was removed, and whose incident is still open */
+
+struct group {
+    struct kap_group_key key;
+    struct kap_map *ids; /* of its members */
+    int64_t wait_ns, interval_ns;
+    int64_t due_ns; /* 0: it has to be computed from the members */
+    size_t timer;   /* its position in the heap */
+};
+
+/* --- which group --- */
+
+/* The severity of a task's alert changes with its level, and so is not among "all labels". */
+static bool is_group_label(const struct kap_grouping *g, const struct kap_event *ev, const struct kap_sym *name)
+{
+    for (size_t i = 0; i < g->nby; i++)
+        if (g->by[i] == name)
+            return true;
+    return g->by_all && (kap_event_has_labels(ev) || !kap_str_is(kap_sym_str(name), "severity"));
+}
+
+const struct kap_tags *kap_group_select_labels(const struct kap_handler *h, const struct kap_event *ev)
+{
+    const struct kap_tags *all = kap_event_copy_labels(ev);
+    KAP_AUTO_FREE struct kap_tag *selected = KAP_ARRAY(struct kap_tag, all->n + 1);
+    size_t n = 0;
+    for (uint32_t i = 0; i < all->n; i++)
+        if (is_group_label(&h->rules.group, ev, all->v[i].key))
+            selected[n++] = all->v[i];
+    const struct kap_tags *ret = kap_tags_new(selected, n);
+    kap_tags_unref(all);
+    return ret;
+}
+
+static uint64_t hash_group(const struct kap_handler *h, struct kap_str handler_id, const struct kap_event *ev)
+{
+    const struct kap_tags *labels = kap_group_select_labels(h, ev);
+    uint64_t hash = mix(mix(h->destination.address, kap_str_hash(ev->topic)), kap_str_hash(handler_id));
+    for (uint32_t i = 0; i < labels->n; i++)
+        hash = mix(mix(hash, kap_str_hash(kap_sym_str(labels->v[i].key))), kap_str_hash(labels->v[i].val));
+    kap_tags_unref(labels);
+    return hash;
+}
+
+uint64_t kap_group_find_address(const struct kap_handler *h, const struct kap_event *ev)
+{
+    return hash_group(h, h->id, ev);
+}
+
+struct kap_str kap_group_write_id(uint64_t address, char out[KAP_GROUP_ID_BYTES])
+{
+    snprintf(out, KAP_GROUP_ID_BYTES, KAP_GROUP_ID_PREFIX "%016llx", (unsigned long long)address);
+    return kap_str(out);
+}
+
+static struct kap_handler *find_grouping_handler(const struct kap_topic *t, const struct kap_sym *id)
+{
+    struct kap_handler *h = kap_topic_handler(t, id);
+    return h && kap_handler_has_groups(h) ? h : NULL;
+}
+
+bool kap_groups_own_receipt(const struct kap_occurrence *o, const struct kap_alert_receipt *r)
+{
+    if (r->destination.options)
+        return kap_destination_has_groups(r->destination.options);
+    return find_grouping_handler(o->topic, r->handler) != NULL;
+}
+
+void kap_groups_explain_wait(const struct kap_handler *h, const struct kap_event *ev, struct kap_buf *out)
+{
+    const struct kap_tags *labels = kap_group_select_labels(h, ev);
+    kap_buf_adds(out, "it waits for the next message of the group ");
+    kap_group_write_labels(labels, out);
+    kap_buf_adds(out, ": wait ");
+    kap_duration_format_influx(out, h->rules.group.wait_ns);
+    kap_buf_adds(out, ", interval ");
+    kap_duration_format_influx(out, h->rules.group.interval_ns);
+    kap_tags_unref(labels);
+}
+
+/* --- the index --- */
+
+static int compare_times(const void *a, const void *b)
+{
+    const struct group *x = a, *y = b;
+    return x->due_ns < y->due_ns ? -1 : x->due_ns > y->due_ns;
+}
+
+static void note_position(void *item, size_t index)
+{
+    ((struct group *)item)->timer = index;
+}
+
+void kap_groups_init(struct kap_topics *ts)
+{
+    ts->table.groups = kap_map_new();
+    kap_heap_init(&ts->table.group_timers, compare_times, note_position);
+}
+
+static struct kap_str get_key_bytes(const struct kap_group_key *key)
+{
+    return kap_strn((const char *)key, sizeof *key);
+}
+
+static void drop_group(struct kap_topics *ts, struct group *g)
+{
+    (void)kap_heap_remove(&ts->table.group_timers, g->timer);
+    (void)kap_map_del(ts->table.groups, get_key_bytes(&g->key));
+    kap_map_free(g->ids);
+    kap_free(g);
+}
+
+void kap_groups_forget_all(struct kap_topics *ts)
+{
+    struct group *g;
+    while ((g = kap_heap_peek(&ts->table.group_timers)))
+        drop_group(ts, g);
+}
+
+static void set_timer(struct kap_topics *ts, struct group *g, int64_t due_ns)
+{
+    (void)kap_heap_remove(&ts->table.group_timers, g->timer);
+    g->due_ns = due_ns;
+    kap_heap_push(&ts->table.group_timers, g);
+}
+
+int64_t kap_groups_get_deadline(const struct kap_topics *ts)
+{
+    const struct group *g = kap_heap_peek(&ts->table.group_timers);
+    return g ? g->due_ns : INT64_MAX;
+}
+
+static bool is_member(const struct kap_group_member *m)
+{
+    return m->o->level != KAP_LEVEL_OK || kap_group_member_has_news(m);
+}
+
+static void index_member(struct kap_topics *ts, const struct kap_group_member *m, const struct kap_handler *h)
+{
+    const struct kap_group_key key = { m->o->topic->name, m->r->handler, m->r->destination.address };
+    const int64_t wait_ns = h ? h->rules.group.wait_ns : 0;
+    const int64_t interval_ns = h ? h->rules.group.interval_ns : FORMER_INTERVAL_NS;
+    struct group *g = kap_map_get(ts->table.groups, get_key_bytes(&key));
+    if (!g) {
+        g = KAP_NEW(struct group);
+        *g = (struct group){ .key = key, .ids = kap_map_new() };
+        (void)kap_map_put(ts->table.groups, get_key_bytes(&key), g);
+        kap_heap_push(&ts->table.group_timers, g);
+    } else if (g->wait_ns != wait_ns || g->interval_ns != interval_ns) {
+        set_timer(ts, g, 0);
+    }
+    g->wait_ns = wait_ns;
+    g->interval_ns = interval_ns;
+    (void)kap_map_put(g->ids, kap_state_id(m->o->state), g);
+}
+
+/* --- rows --- */
+
+static bool has_receipt(const struct kap_occurrence *o, const struct kap_handler *h)
+{
+    for (size_t i = 0; i < o->nreceipts; i++)
+        if (o->receipts[i].handler == h->name && kap_groups_own_receipt(o, &o->receipts[i]))
+            return true;
+    return false;
+}
+
+void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h)
+{
+    if (!e->o)
+        return;
+    for (size_t i = 0; i < e->o->nreceipts && e->has_changed; i++)
+        e->o->receipts[i].is_behind |= e->o->receipts[i].handler == h->name;
+    e->needs_review = e->needs_review || e->has_changed || (e->o->level != KAP_LEVEL_OK && !has_receipt(e->o, h));
+}
+
+/* Each side may have closed the incident while the other one had an open alert in it. */
+void kap_groups_note_merge(struct kap_topics *ts, struct kap_occurrence *o)
+{
+    for (size_t i = 0; o && i < o->nreceipts; i++) {
+        struct kap_alert_receipt *r = &o->receipts[i];
+        if (!r->queued_ns || !kap_groups_own_receipt(o, r))
+            continue;
+        r->is_unsure |= r->destination.options != NULL;
+        r->is_behind |= r->level != o->level;
+        kap_row_changed(ts, o);
+    }
+}
+
+/* Removes the receipts of other groups that are not pinned. Returns the level that the new receipt inherits. */
+static enum kap_level leave_other_groups(struct kap_occurrence *o, const struct kap_handler *h, uint64_t address)
+{
+    enum kap_level sent = KAP_LEVEL_OK;
+    for (size_t i = o->nreceipts; i-- > 0;) {
+        struct kap_alert_receipt *r = &o->receipts[i];
+        if (r->handler != h->name || r->destination.options || r->destination.address == address)
+            continue;
+        if (r->is_open && !h->destination.options)
+            sent = r->level;
+        kap_alert_receipt_remove(o, r);
+    }
+    return sent;
+}
+
+/* An end belongs to the group of the row's previous level. */
+static struct kap_event borrow_event(struct kap_review *v)
+{
+    struct kap_event ev = kap_event_borrow(kap_review_shown(v));
+    ev.previous = v->o->previous;
+    return ev;
+}
+
+/* A renamed handler continues with the receipt of its former name. The incident of a pinned one ends as at any former destination. */
+static void adopt_receipt(struct kap_review *v, const struct kap_handler *h)
+{
+    for (size_t i = 0; i < v->o->nreceipts && !h->destination.options; i++) {
+        struct kap_alert_receipt *old = &v->o->receipts[i];
+        if (old->destination.options || kap_topic_handler(v->o->topic, old->handler))
+            continue;
+        const struct kap_event ev = borrow_event(v);
+        if (hash_group(h, kap_sym_str(old->handler), &ev) != old->destination.address)
+            continue;
+        const uint64_t address = kap_group_find_address(h, &ev);
+        struct kap_alert_receipt *own = kap_alert_receipt_find(v->o, h->name, address);
+        old->handler = h->name;
+        old->destination.address = address;
+        if (kap_alert_receipt_is_pending(old)) { /* Its result comes under the former name. */
+            old->result = KAP_RESULT_NONE;
+            old->is_unsure = true;
+        }
+        if (own)
+            kap_alert_receipt_remove(v->o, own->queued_ns ? old : own);
+        return;
+    }
+}
+
+static void join_group(struct kap_review *v, struct kap_handler *h)
+{
+    struct kap_occurrence *o = v->o;
+    const bool is_open = o->level != KAP_LEVEL_OK;
+    const bool matches = is_open && !h->disabled && !kap_review_shown(v)->no_external &&
+                         kap_owed_matches(v, h, KAP_LEVEL_OK);
+    adopt_receipt(v, h);
+    if (!matches && !has_receipt(o, h))
+        return;
+    const struct kap_event ev = borrow_event(v);
+    const struct kap_destination to = { kap_group_find_address(h, &ev), h->destination.options };
+    const enum kap_level sent = leave_other_groups(o, h, to.address);
+    struct kap_alert_receipt *r = kap_alert_receipt_find(o, h->name, to.address);
+    if (r) {
+        r->destination = to;
+    } else if (matches || sent != KAP_LEVEL_OK) {
+        r = kap_alert_receipt_add(o, h->name, to);
+        r->level = sent;
+        r->is_open = r->is_unsure = sent != KAP_LEVEL_OK; /* It is owed the end, even before the next message. */
+    }
+}
+
+/* A refused message is followed by another one when the row or the handler has changed. It may have been meant to keep the incident
+ * of other alerts open, so a pinned destination gets this row's end in any case. */
+static void compare_receipt(const struct kap_group_member *m, const struct kap_handler *h)
+{
+    struct kap_alert_receipt *r = m->r;
+    if (r->result == KAP_RESULT_REFUSED) {
+        if (!r->is_behind && kap_owed_is_refused(r, r->is_former ? NULL : h))
+            return;
+        r->result = KAP_RESULT_NONE;
+        r->is_unsure |= r->destination.options != NULL;
+    }
+    r->is_behind = m->o->level != KAP_LEVEL_OK ? r->level != m->o->level : r->is_behind || r->is_open;
+}
+
+void kap_groups_review_row(struct kap_review *v)
+{
+    struct kap_occurrence *o = v->o;
+    struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
+        if (kap_handler_has_groups(h))
+            join_group(v, h);
+    for (size_t i = 0; i < o->nreceipts; i++) {
+        const struct kap_group_member m = { o, &o->receipts[i] };
+        if (!kap_groups_own_receipt(o, m.r))
+            continue;
+        h = find_grouping_handler(o->topic, m.r->handler);
+        compare_receipt(&m, h);
+        if (is_member(&m))
+            index_member(v->ts, &m, h);
+    }
+}
+
+/* --- a group that is due --- */
+
+/* Sets the members and the handler of *ret, which has room for all IDs. */
+static void collect_members(struct group *g, struct kap_due_group *ret)
+{
+    const struct kap_topic *t = kap_topics_find(ret->ts, kap_sym_str(g->key.topic));
+    struct kap_handler *h = t ? find_grouping_handler(t, g->key.handler) : NULL;
+    struct kap_str id;
+    ret->n = 0;
+    for (size_t at = 0; kap_map_next(g->ids, &at, &id, NULL);) {
+        const struct kap_state *st = t ? kap_state_find(t, id) : NULL;
+        struct kap_group_member m = { .o = st ? st->occurrence : NULL };
+        m.r = m.o ? kap_alert_receipt_find(m.o, g->key.handler, g->key.address) : NULL;
+        if (!m.r || !is_member(&m) || !kap_groups_own_receipt(m.o, m.r)) {
+            (void)kap_map_del(g->ids, id);
+            continue;
+        }
+        ret->members[ret->n++] = m;
+        if (h && (!m.r->destination.options || m.r->destination.options == h->destination.options))
+            ret->h = h;
+    }
+}
+
+/* The first of the times `first_ns` + k * `interval_ns` that is not before `from_ns`. */
+static int64_t find_tick(int64_t first_ns, int64_t interval_ns, int64_t from_ns)
+{
+    return first_ns + (KAP_MAX(from_ns - first_ns, 0) + interval_ns - 1) / interval_ns * interval_ns;
+}
+
+/* The result is in the past if a message was due while no member led. */
+static int64_t compute_due_time(const struct group *g, const struct kap_due_group *due)
+{
+    int64_t began_ns = due->now_ns, news_ns = due->now_ns, sent_ns = 0;
+    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
+        began_ns = KAP_MIN(began_ns, m->o->marks.began_ns);
+        if (!m->r->is_unsure) /* That message may have been lost. */
+            sent_ns = KAP_MAX(sent_ns, m->r->queued_ns);
+        if (kap_group_member_has_news(m))
+            news_ns = KAP_MIN(news_ns, kap_alert_marks_latest(&m->o->marks));
+    }
+    if (sent_ns && due->h && due->h->rules.repeat_ns && news_ns - sent_ns > due->h->rules.repeat_ns)
+        news_ns = sent_ns + due->h->rules.repeat_ns;
+    return sent_ns ? find_tick(sent_ns + g->interval_ns, g->interval_ns, news_ns) : began_ns + g->wait_ns;
+}
+
+size_t kap_groups_review_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects)
+{
+    struct group *g = kap_heap_peek(&ts->table.group_timers);
+    assert(g && g->due_ns <= now_ns);
+    const size_t n = kap_map_len(g->ids);
+    KAP_AUTO_FREE struct kap_group_member *members = KAP_ARRAY(struct kap_group_member, n + 1);
+    struct kap_due_group due = { .ts = ts, .effects = effects, .key = g->key, .members = members, .now_ns = now_ns };
+    collect_members(g, &due);
+    int64_t next_ns = due.due_ns = g->due_ns ? g->due_ns : compute_due_time(g, &due);
+    if (due.n && due.due_ns <= now_ns) {
+        next_ns = find_tick(kap_group_flush(&due) ? now_ns : due.due_ns, g->interval_ns, now_ns + 1);
+        collect_members(g, &due);
+    }
+    if (due.n)
+        set_timer(ts, g, next_ns);
+    else
+        drop_group(ts, g);
+    return n;
+}

@@ -1,0 +1,177 @@
+/* Handlers with `group`: examples for the rules of alerts/state/groups.c and group_flush.c. */
+#include "driver.h"
+
+#define GROUP ", group: {by: [alertname], wait: 30s, interval: 5m}"
+#define INTERVAL_NS (5 * KAP_MINUTE)
+
+static void raise_each(struct world *w, const char *ids, enum kap_level level)
+{
+    for (; *ids; ids++) {
+        const char id[] = { *ids, '\0' };
+        submit(w, event_now(w, "t", id, level));
+    }
+}
+
+/* The handler has been sent x and y a second ago. */
+static void begin_group(struct world *w, const char *kind, const char *rules)
+{
+    add_handler(w, kind, rules);
+    raise_each(w, "xy", KAP_LEVEL_CRITICAL);
+    advance(w, 31 * KAP_S);
+    KAP_AUTO_FREE char *expected = kap_asprintf("%s:CRITICAL(x y)", kind);
+    SENT(w, expected);
+}
+
+WORLD_TEST(wait_and_interval_continue_under_a_new_leader)
+{
+    add_handler(w, "chat", GROUP);
+    raise_each(w, "x", KAP_LEVEL_WARNING);
+    advance(w, 20 * KAP_S);
+    raise_each(w, "y", KAP_LEVEL_CRITICAL);
+    change_leader(w);
+    advance(w, 9 * KAP_S);
+    SENT(w, "");
+    advance(w, 2 * KAP_S);
+    SENT(w, "chat:CRITICAL(x y)");
+    advance(w, 7 * KAP_MINUTE);
+    raise_each(w, "y", KAP_LEVEL_OK);
+    restart(w, w->leader);
+    advance(w, 3 * KAP_MINUTE - 2 * KAP_S);
+    SENT(w, "");
+    advance(w, 2 * KAP_S);
+    SENT(w, "chat:WARNING(x -y)");
+    STR_EQ(kap_buf_str(&w->message), "WARNING: t (1 firing, 1 resolved)");
+}
+
+WORLD_TEST(a_group_is_repeated_as_a_whole)
+{
+    begin_group(w, "log", GROUP ", repeat: 12m");
+    advance(w, 14 * KAP_MINUTE);
+    SENT(w, "");
+    advance(w, KAP_MINUTE);
+    SENT(w, "log:CRITICAL(x y)");
+}
+
+WORLD_TEST(a_brief_alert_is_listed_only_beside_others)
+{
+    add_handler(w, "chat", GROUP);
+    raise_each(w, "z", KAP_LEVEL_CRITICAL);
+    raise_each(w, "z", KAP_LEVEL_OK);
+    advance(w, KAP_MINUTE);
+    begin_group(w, "chat", GROUP);
+    raise_each(w, "z", KAP_LEVEL_CRITICAL);
+    raise_each(w, "z", KAP_LEVEL_OK);
+    advance(w, INTERVAL_NS);
+    SENT(w, "chat:CRITICAL(x y -z)");
+}
+
+WORLD_TEST(a_handler_without_recoveries_gets_none)
+{
+    begin_group(w, "chat", GROUP ", match: 'level() != OK'");
+    raise_each(w, "x", KAP_LEVEL_OK);
+    advance(w, INTERVAL_NS);
+    raise_each(w, "y", KAP_LEVEL_OK);
+    raise_each(w, "z", KAP_LEVEL_INFO);
+    advance(w, INTERVAL_NS);
+    SENT(w, "chat:INFO(z)");
+}
+
+WORLD_TEST(an_incident_stays_open_for_a_silenced_alert_and_closes_with_it)
+{
+    begin_group(w, "pager", GROUP);
+    silence(w, "{id: s, topic: t, event: x, duration: 1h}");
+    raise_each(w, "y", KAP_LEVEL_OK);
+    advance(w, INTERVAL_NS);
+    SENT(w, "");
+    raise_each(w, "x", KAP_LEVEL_OK);
+    advance(w, INTERVAL_NS);
+    SENT(w, "pager:OK(-x)");
+}
+
+WORLD_TEST(an_alert_that_changes_its_group_closes_both_incidents)
+{
+    add_handler(w, "pager", ", group: {by: [severity], wait: 0s}");
+    raise_each(w, "x", KAP_LEVEL_WARNING);
+    raise_each(w, "x", KAP_LEVEL_CRITICAL);
+    advance(w, 2 * INTERVAL_NS);
+    SENT(w, "pager:WARNING(x) pager:CRITICAL(x)");
+    raise_each(w, "x", KAP_LEVEL_OK);
+    advance(w, INTERVAL_NS);
+    SENT(w, "pager:OK(-x) pager:OK(-x)");
+}
+
+WORLD_TEST(a_renamed_handler_sends_the_end_that_was_owed)
+{
+    begin_group(w, "chat", GROUP);
+    raise_each(w, "xy", KAP_LEVEL_OK);
+    define(w, "t", "other", "chat", "chat", GROUP);
+    undefine(w, "t", "chat");
+    advance(w, INTERVAL_NS);
+    SENT(w, "chat:OK(-x -y)");
+}
+
+WORLD_TEST(a_message_that_the_log_has_lost_is_sent_again_with_its_key)
+{
+    w->is_stalled = true;
+    begin_group(w, "chat", GROUP);
+    const uint32_t tag = w->last.tag;
+    change_leader(w);
+    SENT(w, "");
+    kap_event_unref(w->outbox[--w->npending].group);
+    change_leader(w);
+    SENT(w, "chat:CRITICAL(x y)");
+    assert_int_equal(w->last.tag, tag);
+}
+
+WORLD_TEST(a_refused_message_is_sent_again_when_the_handler_changes)
+{
+    w->refusing = "chat";
+    begin_group(w, "chat", GROUP ", repeat: 5m");
+    advance(w, 2 * INTERVAL_NS);
+    SENT(w, "");
+    add_handler(w, "chat", GROUP);
+    advance(w, INTERVAL_NS);
+    SENT(w, "chat:CRITICAL(x y)");
+}
+
+WORLD_TEST(alerts_that_do_not_fit_follow_in_the_next_message)
+{
+    enum { LONG_BYTES = 3 << 20 };
+    add_handler(w, "log", GROUP);
+    for (char id[] = "a"; id[0] <= 'd'; id[0]++) {
+        struct kap_event *ev = event_now(w, "t", id, KAP_LEVEL_INFO);
+        ev->details = kap_strn(kap_arena_alloc(ev->arena, LONG_BYTES + 1), LONG_BYTES);
+        submit(w, ev);
+    }
+    for (int i = 0; i < 3; i++)
+        jump(w, INTERVAL_NS);
+    SENT(w, "log:INFO(a b c) log:INFO(a b d)");
+}
+
+TEST(mistakes_in_a_group_are_named)
+{
+    static const char *const cases[][2] = {
+        { "{repeat: 10s}", "unless the handler has a group" },
+        { "{group: [a]}", "must be an object" },
+        { "{group: {by: a}}", "\"by\": must be a list" },
+        { "{group: {by: [a, '...']}}", "the only element" },
+        { "{group: {by: ['']}}", "element 1" },
+        { "{group: {wait: 30}}", "\"wait\": must be a duration" },
+        { "{group: {interval: 0s}}", "from 1s" },
+        { "{group: {group_by: [a]}}", "\"group_by\": unknown member" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_handler_spec spec;
+        struct kap_error err;
+        json_t *tree = tree_of(cases[i][0]);
+        assert_int_equal(kap_handler_spec_read(tree, NULL, &spec, &err), KAP_EINVAL);
+        json_decref(tree);
+        if (!strstr(err.msg, cases[i][1]))
+            fail_msg("%s: %s", cases[i][0], err.msg);
+    }
+}
+
+int main(void)
+{
+    return run_all_tests(NULL, NULL);
+}
