@@ -146,11 +146,13 @@ def soak(b: Builds, seed: int) -> list[Step]:
                'clients': f'{PYTHON} tests/soak/clients.py {b.release}',
                'kubernetes': f'{PYTHON} tests/soak/kubernetes.py'}
     alone = {'escalations': f'bench/escalations {b.release}',
+             'cells': f'bench/cells {b.release}',
              'million': f'{PYTHON} tests/soak/million.py {b.release}',
              'overload': f'{PYTHON} tests/soak/overload.py {b.release}',
              **{f'judges/site.{case}': f'{JUDGE} site {b.release} {case} --hosts 1000 --cores 2' for case in ('faults', 'overload')},
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
     judged = {'twin.two': 'all --members 2', 'twin.three': 'all',
+              'site.kafka': 'kafka --hosts 60',
               'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',
               # A task changes while it moves, and beside a broken connection; a batch task continues without a state; a member

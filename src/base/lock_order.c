@@ -46,6 +46,7 @@ static const char *const order[] = {
     "definitions/users",
     "listeners/tcp",
     "listeners/udp",
+    "kafka/consumer",
     "batch",
     "once/once",
     "engine/lane_workers",

@@ -1,5 +1,6 @@
 subdir('backfill')
 subdir('batch')
+subdir('kafka')
 subdir('listeners')
 subdir('log')
 subdir('scaling')

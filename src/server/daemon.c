@@ -10,6 +10,7 @@
 #include "config/tls.h"
 #include "net/rpc/rpc.h"
 #include "server/backup.h"
+#include "server/kafka_inputs.h"
 #include "server/notify.h"
 #include "server/routes.h"
 #include "alerts/handlers/handlers.h"
@@ -462,6 +463,8 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
                                                 .users = d->auth ? d->users : NULL,
                                                 .hostname = d->root->hostname,
                                                 .default_rp = d->root->default_retention_policy,
+                                                .log = d->input_log,
+                                                .has_set_up = &d->has_set_up,
                                                 .http_port = kap_httpd_port(d->httpd) };
     struct kap_inputs *in;
     KAP_TRY(kap_inputs_new(&options, &in, err));
@@ -509,6 +512,7 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     d->records = open_records(d);
     KAP_TRY(open_cluster(d, err));
     KAP_TRY(open_engine(d, err));
+    KAP_TRY(kap_kafka_inputs_announce(d->config, d->engine, err));
     KAP_TRY(open_transfers(d, err));
     KAP_TRY(open_tasks(d, err));
     KAP_TRY(open_definitions(d, err));

@@ -158,6 +158,7 @@ struct kap_daemon {
     struct kap_monitor *monitor;
     struct kap_heartbeat *heartbeat;
     struct kap_trimmer *trimmer;
+    _Atomic bool has_set_up;    /* it has applied its configuration once */
     _Atomic bool is_setting_up; /* it has waited for its cluster, and has not applied its configuration yet */
     _Atomic size_t load_errors;
     struct kap_certificates certificates;

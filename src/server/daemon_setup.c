@@ -48,6 +48,7 @@ static int64_t run(void *ctx)
     if (load->enabled)
         d->load_errors = load_directory(&options);
     d->is_setting_up = false;
+    d->has_set_up = true;
     return KAP_TIMER_IDLE;
 }
 

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster_api.h"
+#include "server/kafka_inputs.h"
 #include "server/services.h"
 #include "inputs/listeners/collectd.h"
 #include "inputs/listeners/graphite.h"
@@ -26,6 +27,7 @@ struct kap_inputs {
     size_t ngraphites;
     struct kap_collectd *collectd;
     struct kap_scraper *scraper;
+    struct kap_kafka_inputs *kafka;
     struct kap_subscriptions *subscriptions;
     struct kap_subscription_tokens tokens;
 };
@@ -245,6 +247,7 @@ static enum kap_status open_inputs(struct kap_inputs *in, struct kap_error *err)
     KAP_TRY(open_graphites(in, err));
     KAP_TRY(open_collectd(in, err));
     KAP_TRY(open_opentsdb(in, err));
+    KAP_TRY(kap_kafka_inputs_new(&in->opt, &in->kafka, err));
     const struct kap_scraper_options scraper = {
         .ctx = in, .config = current_config, .intake = &in->intake, .is_first = is_first
     };
@@ -289,6 +292,7 @@ void kap_inputs_stop(struct kap_inputs *in)
     kap_udp_stop(in->udp);
     kap_tcp_stop(in->tcp);
     kap_scraper_stop(in->scraper);
+    kap_kafka_inputs_stop(in->kafka);
 }
 
 void kap_inputs_free(struct kap_inputs *in)
@@ -299,6 +303,7 @@ void kap_inputs_free(struct kap_inputs *in)
     kap_udp_free(in->udp);
     kap_tcp_free(in->tcp);
     kap_scraper_free(in->scraper);
+    kap_kafka_inputs_free(in->kafka);
     for (size_t i = 0; i < in->ngraphites; i++)
         kap_graphite_free(in->graphites[i]);
     kap_free((void *)in->graphites);
@@ -348,6 +353,7 @@ static void show_tcp(void *ctx, const struct kap_tcp_stats *s)
 void kap_inputs_stats(struct kap_inputs *in, struct kap_stat_writer *w)
 {
     kap_udp_each(in->udp, show_udp, w);
+    kap_kafka_inputs_write_stats(in->kafka, w);
     if (in->tcp)
         kap_tcp_each(in->tcp, show_tcp, w);
 }

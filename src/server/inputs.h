@@ -1,5 +1,5 @@
 /* What brings data to the engine besides /write: listeners for other formats ([[udp]], [[graphite]], [collectd],
- * [opentsdb]), scrapers, and the subscriptions at InfluxDB.
+ * [opentsdb]), scrapers, Kafka, and the subscriptions at InfluxDB.
  * Ownership: owned by the daemon; options are borrowed until freed. Threads: as each function says. */
 #ifndef KAP_SERVER_INPUTS_H
 #define KAP_SERVER_INPUTS_H
@@ -21,6 +21,8 @@ struct kap_inputs_options {
     struct kap_users *users; /* NULL: no tokens are needed */
     struct kap_str hostname, default_rp;
     int http_port;
+    struct kap_input_log *log;      /* NULL: there is none */
+    const _Atomic bool *has_set_up; /* The tasks of the [load] directory are defined. */
 };
 
 /* Listens, and begins to subscribe. */

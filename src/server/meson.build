@@ -10,6 +10,7 @@ sources += files(
     'daemon_stop.c',
     'input_log.c',
     'inputs.c',
+    'kafka_inputs.c',
     'notify.c',
     'registry.c',
     'routes.c',

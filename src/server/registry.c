@@ -2,6 +2,7 @@
 
 #include "config/config.h"
 #include "server/udf.h"
+#include "inputs/kafka/section.h"
 #include "inputs/listeners/collectd.h"
 #include "inputs/scraping/discovery.h"
 #include "inputs/listeners/graphite.h"
@@ -20,6 +21,7 @@ const struct kap_section *const kap_daemon_sections[] = {
     &kap_graphite_section,
     &kap_collectd_section,
     &kap_opentsdb_section,
+    &kap_kafka_input_section,
     &kap_scraper_section,
     &kap_swarm_section,
 #define DISCOVERY(kind) &kap_discoverer_##kind.section,

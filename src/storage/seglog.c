@@ -241,12 +241,13 @@ void kap_seglog_take(struct kap_seglog *log)
     log->waiting = spare;
 }
 
-void kap_seglog_sync(struct kap_seglog *log)
+bool kap_seglog_sync(struct kap_seglog *log)
 {
     if (log->fd < 0)
-        return;
-    (void)kap_sync_log_file(log->fd, log->folder, NULL);
+        return true;
+    const bool is_synced = kap_sync_log_file(log->fd, log->folder, NULL);
     log->has_new_name = log->has_new_name && kap_folder_sync(log->folder, NULL) != KAP_OK;
+    return is_synced && !log->has_new_name;
 }
 
 /* --- reading --- */

@@ -79,7 +79,7 @@ void kap_seglog_take(struct kap_seglog *log);
 /* Writes the records of `writing`, and keeps the limit of size. Those that the disk does not take stay there, and leave
  * nothing in the file. */
 enum kap_status kap_seglog_write(struct kap_seglog *log, struct kap_error *err);
-void kap_seglog_sync(struct kap_seglog *log); /* what the last segment has survives a power cut */
+bool kap_seglog_sync(struct kap_seglog *log); /* true: what the last segment has survives a power cut */
 void kap_seglog_end(struct kap_seglog *log);  /* closes the last segment, and seals it if the format does that */
 
 /* --- deleting --- */

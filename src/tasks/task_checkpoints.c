@@ -10,6 +10,7 @@
 #include "base/files.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "inputs/log/log.h"
 #include "base/stopping.h"
 #include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
@@ -274,6 +275,8 @@ static enum kap_status sync_all(struct kap_tasks *t, const struct savings *all, 
         if (s->temporary)
             files[n++] = s->temporary;
     t->has_unsynced_names |= n > 0;
+    if (n > 0 && t->opt.fill.log) /* After a power cut Kafka must not deliver again what a checkpoint contains. */
+        (void)kap_input_log_sync_bookmarks(t->opt.fill.log);
     return kap_checkpoint_sync(files, n, &t->spares, err);
 }
 

@@ -13,6 +13,7 @@ import time
 from backlog import Overload
 from cluster import ROOT, requires, self_signed, wait_for
 from endpoint import Endpoint
+from kafka import Topic
 from problem_scene import case, edit_config, restart
 
 RULE = """stream|from().measurement('m')|alert().crit(lambda: "v" > 1).stateChangesOnly().topic('t')"""
@@ -123,6 +124,54 @@ def refuse_the_writes_of_a_deadman(scene):
     with Overload(scene).keep_refusing():
         scene.define('t', "stream|from().measurement('m')|deadman(0.0, 10s)")
         yield {'task': 't'}
+
+
+def start_with_kafka(scene):
+    topic = Topic()
+    scene.callback(topic.close)
+    scene.first.write_config(topic.make_config())
+    scene.start()
+    wait_for('the first commit', lambda: scene.first.stats('kapacitor_kafka_input')['commit_timestamp_seconds'], 60)
+    return topic
+
+
+@case('InputBehind')
+def stop_a_broker(scene):
+    topic = start_with_kafka(scene)
+    topic.command('broker_set_down', 2)
+    yield {'input': f'{topic.name}@main'}
+    topic.command('broker_set_up', 2)
+
+
+@case('OffsetsUncommitted')
+def keep_messages_out_of_the_input_log(scene):
+    topic, folder = start_with_kafka(scene), scene.first.folder / 'data/input'
+    shutil.rmtree(folder)
+    folder.touch()
+    topic.send(0, 'm v=1')
+    yield {'input': f'{topic.name}@main'}
+    assert topic.fetch_committed(0) == 0
+    folder.unlink()
+    topic.send(0, 'm v=2')
+
+
+@case('MessagesSkipped')
+def send_json_to_kafka(scene):
+    topic = start_with_kafka(scene)
+    wait_for('the alert', lambda: topic.send(0, '{"v": 1}') or scene.list_levels('MessagesSkipped', {}), 120, every=5)
+    yield {'input': f'{topic.name}@main'}
+
+
+@case('MessagesLost')
+def let_messages_expire(scene):
+    topic = start_with_kafka(scene)
+    scene.first.stop()
+    topic.send(2, *[f'm s="{"x" * 10000}"'] * 800)
+    kept = len(topic.run_kcat('-C', '-e', '-p', '2').splitlines())
+    scene.first.start()
+    yield {'input': f'{topic.name}@main'}
+    assert scene.list_problems('MessagesLost')[0]['text'].startswith(f'{800 - kept} messages')
+    wait_for('the others are read', lambda: scene.first.stats('kapacitor_kafka_input')['messages'] == kept)
 
 
 # Recovery and transfer of state

@@ -136,6 +136,9 @@ unit_tests = {
         'source',
         'store',
     ],
+    'inputs/kafka': [
+        'partitions',
+    ],
     'inputs/log': [
         'log',
     ],

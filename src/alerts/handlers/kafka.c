@@ -5,7 +5,7 @@
 #include "base/map.h"
 #include "base/stopping.h"
 #include "alerts/handlers/handlers.h"
-#include "alerts/handlers/kafka_oauth.h"
+#include "alerts/handlers/kafka.h"
 #include "alerts/handlers/util.h"
 
 #include <librdkafka/rdkafka.h>
@@ -123,19 +123,19 @@ static const char *partitioner_of(const struct options *o)
     return kap_str_is(o->algorithm, "fnv-1a") ? "fnv1a" : NULL;
 }
 
-static bool has_cluster(const struct options *o, const struct kap_handler_env *env)
+const void *kap_kafka_find_section(const void *sections, size_t n, struct kap_str id)
 {
-    const struct config *v = env->config;
-    for (size_t i = 0; i < env->nconfigs; i++)
-        if (v[i].enabled && kap_str_eq(v[i].id, kap_or(o->cluster, KAP_STR("default"))))
-            return true;
-    return false;
+    const struct config *v = sections;
+    for (size_t i = 0; i < n; i++)
+        if (v[i].enabled && kap_str_eq(v[i].id, id))
+            return &v[i];
+    return NULL;
 }
 
 static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
-    if (!has_cluster(o, env))
+    if (!kap_kafka_find_section(env->config, env->nconfigs, kap_or(o->cluster, KAP_STR("default"))))
         return kap_fail(err, KAP_EINVAL, "unknown cluster \"%.*s\"", KAP_STR_ARG(o->cluster));
     if (o->topic.n == 0)
         return kap_fail(err, KAP_EINVAL, "kafka topic must not be empty");
@@ -179,16 +179,13 @@ static int32_t partition_of(const rd_kafka_topic_t *topic, const void *key, size
 /* --- producers: one for each cluster and way to choose partitions, with the settings that are in force --- */
 
 struct producer {
-    rd_kafka_t *rk;
+    struct kap_kafka_client client;
     char *settings;
     size_t users;
-    bool replaced;                   /* the last user ends it */
-    struct kap_kafka_tokens *tokens; /* NULL: OAUTHBEARER is not used */
-    /* Why the brokers were not reached since the latest delivery; "": nothing is known. Under producers_lock. */
-    char cause[320];
-    int64_t refused_ns; /* when it was noted, if it is a refusal of a certificate or login; else 0 */
+    bool replaced; /* the last user ends it */
 };
 
+/* Also protects the private members of all clients. */
 static kap_mutex producers_lock = KAP_MUTEX("handlers/kafka:producers");
 static struct kap_map *producers;
 
@@ -209,7 +206,7 @@ static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *ctx)
 /* A message only says that it has timed out. A refusal says more than the failures of other addresses and brokers. */
 static void on_error(rd_kafka_t *rk, int error, const char *reason, void *ctx)
 {
-    struct producer *p = ctx;
+    struct kap_kafka_client *p = ctx;
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     /* With OpenSSL 3, a broker that goes away during the handshake is an SSL error too. A handshake that fails in
      * librdkafka's first call of SSL_connect(), because the broker responded at once, is a transport error. */
@@ -227,11 +224,10 @@ static void on_error(rd_kafka_t *rk, int error, const char *reason, void *ctx)
 
 static void on_token_wanted(rd_kafka_t *rk, const char *config, void *ctx)
 {
-    kap_kafka_tokens_refresh(((const struct producer *)ctx)->tokens, rk);
+    kap_kafka_tokens_refresh(((const struct kap_kafka_client *)ctx)->tokens, rk);
 }
 
-/* The outcome of a request. Errors of the library itself, which are negative, get their cause. */
-static enum kap_status outcome(struct producer *p, rd_kafka_resp_err_t error, struct kap_error *err)
+enum kap_status kap_kafka_check_result(struct kap_kafka_client *p, rd_kafka_resp_err_t error, struct kap_error *err)
 {
     enum kap_status status = KAP_OK;
     rd_kafka_poll(p->rk, 0);
@@ -254,6 +250,11 @@ static enum kap_status set(rd_kafka_conf_t *conf, const char *name, const char *
     if (rd_kafka_conf_set(conf, name, value, error, sizeof error) != RD_KAFKA_CONF_OK)
         return kap_fail(err, KAP_EINVAL, "kafka: %s", error);
     return KAP_OK;
+}
+
+enum kap_status kap_kafka_set_option(rd_kafka_conf_t *conf, const char *name, const char *value, struct kap_error *err)
+{
+    return set(conf, name, value, err);
 }
 
 /* "": none. */
@@ -309,13 +310,53 @@ static enum kap_status set_security(rd_kafka_conf_t *conf, const struct config *
     return set(conf, "enable.ssl.certificate.verification", c->insecure_skip_verify ? "false" : "true", err);
 }
 
-static enum kap_status set_all(rd_kafka_conf_t *conf, const struct config *c, const char *brokers,
-                               const char *partitioner, struct kap_error *err)
+static enum kap_status set_connection(rd_kafka_conf_t *conf, const struct config *c, struct kap_error *err)
 {
-    char number[32];
-    KAP_TRY(set(conf, "bootstrap.servers", brokers, err));
+    KAP_AUTO_BUF struct kap_buf brokers = { 0 };
+    for (size_t i = 0; i < c->brokers.n; i++)
+        kap_buf_addf(&brokers, "%s%.*s", i ? "," : "", KAP_STR_ARG(c->brokers.v[i]));
+    if (brokers.n == 0)
+        return kap_fail(err, KAP_EINVAL, "kafka: no brokers are configured");
+    KAP_TRY(set(conf, "bootstrap.servers", brokers.p, err));
     KAP_TRY(set(conf, "client.id", "kapacitor", err));
     KAP_TRY(set(conf, "log_level", "0", err)); /* see on_error() */
+    return set_security(conf, c, err);
+}
+
+enum kap_status kap_kafka_open_client(const void *section, rd_kafka_type_t type, rd_kafka_conf_t *conf,
+                                      struct kap_kafka_client *ret, struct kap_error *err)
+{
+    const struct config *c = section;
+    const enum kap_status status = set_connection(conf, c, err);
+    if (status != KAP_OK) {
+        rd_kafka_conf_destroy(conf);
+        return status;
+    }
+    ret->tokens = uses_tokens(c) ? kap_kafka_tokens_new(&c->oauth) : NULL;
+    rd_kafka_conf_set_opaque(conf, ret);
+    rd_kafka_conf_set_error_cb(conf, on_error);
+    rd_kafka_conf_enable_sasl_queue(conf, 1);
+    char error[256];
+    ret->rk = rd_kafka_new(type, conf, error, sizeof error);
+    if (ret->rk) { /* tokens are renewed also while there is nothing to send */
+        rd_kafka_error_destroy(rd_kafka_sasl_background_callbacks_enable(ret->rk));
+        return KAP_OK;
+    }
+    rd_kafka_conf_destroy(conf);
+    kap_kafka_tokens_free(ret->tokens);
+    return kap_fail(err, KAP_EINVAL, "kafka: %s", error);
+}
+
+void kap_kafka_close_client(struct kap_kafka_client *client)
+{
+    rd_kafka_destroy_flags(client->rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+    kap_kafka_tokens_free(client->tokens);
+}
+
+static enum kap_status set_all(rd_kafka_conf_t *conf, const struct config *c, const char *partitioner,
+                               struct kap_error *err)
+{
+    char number[32];
     snprintf(number, sizeof number, "%lld", (long long)(c->batch_size > 0 ? c->batch_size : 100));
     KAP_TRY(set(conf, "batch.num.messages", number, err));
     KAP_TRY(set(conf, "linger.ms", "0", err));
@@ -328,40 +369,28 @@ static enum kap_status set_all(rd_kafka_conf_t *conf, const struct config *c, co
     } else {
         KAP_TRY(set(conf, "partitioner", partitioner, err));
     }
-    return set_security(conf, c, err);
+    rd_kafka_conf_set_dr_msg_cb(conf, on_delivered);
+    return KAP_OK;
 }
 
-static enum kap_status new_producer(const struct config *c, const char *brokers, const char *partitioner,
-                                    struct producer **ret, struct kap_error *err)
+static enum kap_status new_producer(const struct config *c, const char *partitioner, struct producer **ret,
+                                    struct kap_error *err)
 {
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    const enum kap_status status = set_all(conf, c, brokers, partitioner, err);
+    const enum kap_status status = set_all(conf, c, partitioner, err);
     if (status != KAP_OK) {
         rd_kafka_conf_destroy(conf);
         return status;
     }
-    struct producer *p = KAP_NEW(struct producer);
-    p->tokens = uses_tokens(c) ? kap_kafka_tokens_new(&c->oauth) : NULL;
-    rd_kafka_conf_set_opaque(conf, p);
-    rd_kafka_conf_set_dr_msg_cb(conf, on_delivered);
-    rd_kafka_conf_set_error_cb(conf, on_error);
-    rd_kafka_conf_enable_sasl_queue(conf, 1);
-    char error[256];
-    p->rk = rd_kafka_new(RD_KAFKA_PRODUCER, conf, error, sizeof error);
-    if (p->rk) { /* tokens are renewed also while there is nothing to send */
-        rd_kafka_error_destroy(rd_kafka_sasl_background_callbacks_enable(p->rk));
-        *ret = p;
-        return KAP_OK;
-    }
-    rd_kafka_conf_destroy(conf);
-    kap_kafka_tokens_free(p->tokens);
-    kap_free(p);
-    return kap_fail(err, KAP_EINVAL, "kafka: %s", error);
+    KAP_AUTO_FREE struct producer *p = KAP_NEW(struct producer);
+    KAP_TRY(kap_kafka_open_client(c, RD_KAFKA_PRODUCER, conf, &p->client, err));
+    *ret = KAP_STEAL(p);
+    return KAP_OK;
 }
 
-/* All that the section says, as a text to compare. */
-static void add_settings(struct kap_buf *text, const struct config *c)
+void kap_kafka_describe_section(const void *section, struct kap_buf *text)
 {
+    const struct config *c = section;
     for (const struct kap_prop *p = config_props; p->kind != KAP_PROP_END; p++) {
         const void *at = (const char *)c + p->offset;
         if (p->kind == KAP_PROP_STRING)
@@ -383,8 +412,7 @@ static void add_settings(struct kap_buf *text, const struct config *c)
 
 static void end_producer(struct producer *p)
 {
-    rd_kafka_destroy(p->rk);
-    kap_kafka_tokens_free(p->tokens);
+    kap_kafka_close_client(&p->client);
     kap_free(p->settings);
     kap_free(p);
 }
@@ -403,13 +431,9 @@ static void give_back(struct producer *p)
 static enum kap_status take_producer(const struct config *c, const char *partitioner, struct producer **ret,
                                      struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf brokers = { 0 }, key = { 0 }, settings = { 0 };
-    for (size_t i = 0; i < c->brokers.n; i++)
-        kap_buf_addf(&brokers, "%s%.*s", i ? "," : "", KAP_STR_ARG(c->brokers.v[i]));
-    if (brokers.n == 0)
-        return kap_fail(err, KAP_EINVAL, "kafka: no brokers are configured");
+    KAP_AUTO_BUF struct kap_buf key = { 0 }, settings = { 0 };
     kap_buf_addf(&key, "%s %.*s", partitioner, KAP_STR_ARG(c->id));
-    add_settings(&settings, c);
+    kap_kafka_describe_section(c, &settings);
     struct producer *old = NULL;
     enum kap_status status = KAP_OK;
     kap_lock(&producers_lock);
@@ -418,7 +442,7 @@ static enum kap_status take_producer(const struct config *c, const char *partiti
     struct producer *p = kap_map_get(producers, kap_buf_str(&key));
     if (!p || !kap_str_is(kap_buf_str(&settings), p->settings)) {
         struct producer *made = NULL;
-        status = new_producer(c, brokers.p, partitioner, &made, err);
+        status = new_producer(c, partitioner, &made, err);
         if (status == KAP_OK) {
             old = p;
             p = made;
@@ -450,10 +474,10 @@ static bool is_final(rd_kafka_resp_err_t error)
 static bool is_reached(struct producer *p, struct kap_error *err)
 {
     const struct rd_kafka_metadata *brokers = NULL;
-    const rd_kafka_resp_err_t rc = rd_kafka_metadata(p->rk, 0, NULL, &brokers, KAP_S / KAP_MS);
+    const rd_kafka_resp_err_t rc = rd_kafka_metadata(p->client.rk, 0, NULL, &brokers, KAP_S / KAP_MS);
     if (brokers)
         rd_kafka_metadata_destroy(brokers);
-    return outcome(p, rc, err) == KAP_OK;
+    return kap_kafka_check_result(&p->client, rc, err) == KAP_OK;
 }
 
 static bool is_too_large(rd_kafka_resp_err_t error)
@@ -470,7 +494,7 @@ struct message {
 static enum kap_verdict judge(struct producer *p, struct message *m, rd_kafka_resp_err_t error, bool unsure,
                               struct kap_error *err)
 {
-    if (outcome(p, error, err) == KAP_OK)
+    if (kap_kafka_check_result(&p->client, error, err) == KAP_OK)
         return KAP_SENT;
     m->is_too_large = is_too_large(error);
     return is_final(error) ? KAP_GIVE_UP : unsure ? KAP_UNSURE : KAP_RETRY;
@@ -479,7 +503,7 @@ static enum kap_verdict judge(struct producer *p, struct message *m, rd_kafka_re
 static enum kap_verdict produce(struct producer *p, struct message *m, const struct kap_handler_env *env,
                                 struct kap_error *err)
 {
-    rd_kafka_t *rk = p->rk;
+    rd_kafka_t *rk = p->client.rk;
     struct report report = { 0 };
     if ((env->careful && !is_reached(p, err)) || !kap_may_leave(env))
         return KAP_RETRY;

@@ -3,6 +3,7 @@
 #include "base/data/line_private.h"
 
 #include "base/mem.h"
+#include "base/data/line_message.h"
 
 enum { REST_KEPT = 64 << 10 }; /* room for longer lines is given back */
 
@@ -88,6 +89,15 @@ void kap_line_piece(struct kap_line_parser *lp, struct kap_str text)
     if (text.n > 0)
         keep(ps, read_lines(lp, text));
     kap_series_unlock(lp->cache);
+}
+
+void kap_line_read_message(struct kap_line_parser *lp, struct kap_str text, int64_t time_ns)
+{
+    lp->default_ns = time_ns;
+    kap_series_lock(lp->cache);
+    (void)kap_line_read(lp, text, false);
+    kap_series_unlock(lp->cache);
+    lp->out->assigned_ns = 0;
 }
 
 enum kap_status kap_line_end_pieces(struct kap_line_parser *lp, struct kap_error *err)

@@ -6,6 +6,7 @@
 #include "base/quarantine.h"
 #include "base/thread.h"
 #include "inputs/log/log.h"
+#include "stream/engine/messages.h"
 
 enum {
     FULL_BYTES = 8 << 20,    /* of entries that wait; then the leader is asked to add no more */
@@ -144,6 +145,8 @@ static struct kap_input *parse(struct kap_order *o, struct kap_str bytes)
     if (bytes.n && order_read_write(bytes, &w) && kap_engine_parse(o->opts.engine, &w, &in, &n, &err) != KAP_OK)
         kap_log_often(KAP_LOG_ERROR, "cluster", "points of the cluster were refused here", kap_kv_n("database", w.db),
                       kap_kv_s("err", err.msg));
+    if (in)
+        kap_input_set_bookmark(in, order_read_trailer(bytes).bookmark);
     return in;
 }
 

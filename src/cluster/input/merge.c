@@ -22,6 +22,11 @@ static bool leads(struct kap_order *o)
     return order_copy_view(o, view) > 0 && strcmp(view[0], o->opts.self) == 0;
 }
 
+bool kap_order_is_leading(struct kap_order *o)
+{
+    return !o->has_members || (order_is_in_step(o) && leads(o));
+}
+
 /* False: this member has left the view again, or no member of it is in step. */
 static bool await_answer(struct kap_order *o, int64_t position_ns, struct order_response *ret)
 {
@@ -79,6 +84,8 @@ void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first)
     m->until_ns = response.position_ns;
     m->apart_ns = response.apart_ns;
     continue_log(o, &response, first);
+    if (m->theirs && o->opts.log)
+        kap_input_log_forget_bookmarks(o->opts.log);
     if (m->theirs) {
         kap_handover_stop_replicas(o->handover);
         m->exchange = (struct kap_known_exchange){ .from = m->theirs, .to = o->known };

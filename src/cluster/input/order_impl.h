@@ -35,7 +35,7 @@ enum { ORDER_TRAILER = 32 /* see trailers.c */, ORDER_RESENT = 64 /* see struct 
 
 struct order_trailer { /* zeros: the entry has none */
     size_t size;
-    struct kap_str marks;
+    struct kap_str marks, bookmark;
     uint64_t sender, content;
 };
 
@@ -45,11 +45,13 @@ struct order_origin { /* of a write */
     const struct kap_loop_origin *loop;
     kap_has_left_fn has_left; /* NULL: no client waits for a response */
     void *ctx;
+    const struct kap_order_messages *messages; /* NULL: it is not from Kafka */
 };
 
 struct order_ticket {
     struct kap_ticket points;
-    bool counts_once; /* Its points with a time are copies of any equal ones. */
+    bool counts_once;                          /* Its points with a time are copies of any equal ones. */
+    const struct kap_order_messages *messages; /* see struct order_origin; borrowed until its writes are queued */
 };
 
 struct order_dated { /* a recent line without a time */
@@ -74,6 +76,8 @@ struct order_write {
     struct order_write *next;    /* on the way to the loop */
     size_t points;
     struct kap_mark_writer marks;
+    struct kap_buf bookmark;
+    uint64_t identity;             /* see struct kap_order_messages; 0: its digest serves as that */
     TAILQ_ENTRY(order_write) link; /* while it has a trailer */
     bool has_entry;                /* False at its commit: the log has an equal write instead. */
 };

@@ -8,7 +8,7 @@ static struct kap_mark choose_mark(const struct order_origin *from, enum kap_equ
 {
     if (from->loop)
         return (struct kap_mark){ KAP_MARK_LOOPED, .origin = from->loop->node };
-    if (from->is_server || rule == KAP_EQUAL_POINTS_EACH)
+    if (from->is_server || (rule == KAP_EQUAL_POINTS_EACH && !from->messages))
         return (struct kap_mark){ KAP_MARK_UNIQUE };
     if (is_dated)
         return (struct kap_mark){ rule == KAP_EQUAL_POINTS_ONCE ? KAP_MARK_TIMELESS : KAP_MARK_DATED };
@@ -46,7 +46,7 @@ static bool find_repeats(struct kap_order *o, const struct kap_ticket *t)
 void order_make_ticket(struct kap_order *o, const struct kap_line_batch *b, const struct order_origin *from,
                        struct order_ticket *ret)
 {
-    *ret = (struct order_ticket){ 0 };
+    *ret = (struct order_ticket){ .messages = from->messages };
     if (b->n == 0 || from->is_subscription)
         return;
     const enum kap_equal_points rule = order_get_database(o, order_get_database_name(b)).equal_points;
@@ -66,7 +66,8 @@ void order_make_ticket(struct kap_order *o, const struct kap_line_batch *b, cons
             has_own_keys = true;
         }
     }
-    if ((!from->loop && find_repeats(o, t)) || has_own_keys)
+    /* Messages that an earlier process has had may be read again, and are copies then. */
+    if ((!from->loop && !from->messages && find_repeats(o, t)) || has_own_keys)
         continue_counts(o, from, t);
     for (size_t i = 0; from->loop && i < b->n; i++) /* A node that is opened again may replay its points. */
         t->keys[i].hash ^= from->loop->instance;

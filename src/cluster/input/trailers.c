@@ -1,11 +1,12 @@
 /* The trailer of an entry carries the marks of its points. Members of protocol 5 cannot read it, so no write has one while such a
  * member is connected. Equal points then count once on all members.
  *
- *   trailer  marks, their size (4 bytes), the sending process (8), a hash of the entry without its trailer (8) */
+ *   trailer  [bookmark], marks, the size of both (4 bytes), the sending process (8), a hash of the entry without its trailer (8) */
 #include "cluster/input/order_impl.h"
 
 #include "base/mem.h"
 
+#define HAS_BOOKMARK (1u << 31) /* in the size */
 enum {
     FIXED_BYTES = 20,
     /* The log has equal writes of several members once, and only their own members count the others as copies. A smaller write
@@ -18,8 +19,10 @@ struct order_trailer order_read_trailer(struct kap_str bytes)
     if (bytes.n <= FIXED_BYTES || !(bytes.p[0] & ORDER_TRAILER))
         return (struct order_trailer){ 0 };
     const char *fixed = bytes.p + bytes.n - FIXED_BYTES;
-    const size_t n = KAP_MIN((size_t)kap_le32_at(fixed), bytes.n - FIXED_BYTES);
-    return (struct order_trailer){ n + FIXED_BYTES, kap_strn(fixed - n, n), kap_le64_at(fixed + 4),
+    const size_t n = KAP_MIN((size_t)(kap_le32_at(fixed) & ~HAS_BOOKMARK), bytes.n - FIXED_BYTES);
+    struct kap_reader rest = { .in = kap_strn(fixed - n, n) };
+    const struct kap_str bookmark = kap_le32_at(fixed) & HAS_BOOKMARK ? kap_get_bytes(&rest, "bookmark") : KAP_STR("");
+    return (struct order_trailer){ n + FIXED_BYTES, rest.in, bookmark, kap_le64_at(fixed + 4),
                                    kap_le64_at(fixed + 12) };
 }
 
@@ -30,10 +33,13 @@ void order_add_trailer(struct kap_order *o, struct order_write *w)
     const struct kap_str marks = kap_buf_str(&w->marks.bytes);
     const bool is_shared = w->w.is_brought || w->bytes.n >= SHARED_BYTES;
     w->bytes.p[0] |= ORDER_TRAILER;
+    const size_t begin = w->bytes.n;
+    if (w->bookmark.n)
+        kap_add_str(&w->bytes, kap_buf_str(&w->bookmark));
     kap_buf_add(&w->bytes, marks);
-    kap_add_le32(&w->bytes, (uint32_t)marks.n);
+    kap_add_le32(&w->bytes, (uint32_t)(w->bytes.n - begin) | (w->bookmark.n ? HAS_BOOKMARK : 0));
     kap_add_le64(&w->bytes, o->process);
-    kap_add_le64(&w->bytes, w->w.digest);
+    kap_add_le64(&w->bytes, w->identity ? w->identity : w->w.digest);
     w->w.bytes = kap_buf_str(&w->bytes);
     w->w.digest ^= w->marks.has_unique ? kap_random_u64(&o->random)
                                        : kap_str_hash(marks) ^ (is_shared ? 0 : o->process);

@@ -72,6 +72,7 @@ static void write_free(struct order_write *w)
 {
     kap_buf_done(&w->bytes);
     kap_buf_done(&w->marks.bytes);
+    kap_buf_done(&w->bookmark);
     kap_free(w);
 }
 
@@ -293,7 +294,10 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
         w->w = *how;
         w->w.points = how->is_brought ? 0 : (uint32_t)w->points;
         w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
-        const struct kap_work work = order_work_on(kap_buf_str(&w->bytes), w->w.digest);
+        w->identity = ticket->messages ? ticket->messages->identity : 0;
+        if (ticket->messages && rest.n == 0)
+            kap_buf_add(&w->bookmark, ticket->messages->bookmark);
+        const struct kap_work work = order_work_on(kap_buf_str(&w->bytes), w->identity ? w->identity : w->w.digest);
         w->client = c;
         c->left++;
         if (kap_is_quarantined(&work)) /* A client that repeated it would never get to its later points. */
@@ -360,6 +364,25 @@ void kap_order_send_input(struct kap_order *o, struct kap_input *in, bool must_b
     const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
                                        : queue_points(o, b, &ticket, &how, is_early ? ignore_answer : done, done_ctx);
     if (refusal.status != KAP_OK || is_early)
+        done(done_ctx, refusal.status, refusal.why);
+    kap_input_free(in);
+}
+
+/* With this function the ticket stays open, and so gives its numbers back after a refusal. */
+static bool has_reader_left(void *ctx)
+{
+    return false;
+}
+
+void kap_order_send_messages(struct kap_order *o, struct kap_input *in, const struct kap_order_messages *messages,
+                             kap_forwarded_fn done, void *done_ctx)
+{
+    const struct kap_line_batch *b = kap_input_points(in);
+    const struct kap_delivery_write how = { .patience_ns = PATIENCE_NS };
+    struct order_ticket ticket;
+    order_make_ticket(o, b, &(struct order_origin){ .has_left = has_reader_left, .messages = messages }, &ticket);
+    const struct refusal refusal = queue_points(o, b, &ticket, &how, done, done_ctx);
+    if (refusal.status != KAP_OK)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
 }

@@ -25,6 +25,16 @@ const char *kap_order_get_refusal(struct kap_order *o, struct kap_str database);
 /* Takes input that was parsed with kap_write.is_ordered. `must_be_taken`: its client does not repeat writes. */
 void kap_order_send_input(struct kap_order *o, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done,
                           kap_has_left_fn has_left, void *done_ctx);
+
+struct kap_order_messages {  /* that were read from Kafka */
+    struct kap_str bookmark; /* see inputs/log/bookmarks.h */
+    uint64_t identity;       /* for the quarantine, as their bytes differ when they are read again */
+};
+/* As kap_order_send_input(). Points that another member has read too count once. */
+void kap_order_send_messages(struct kap_order *o, struct kap_input *in, const struct kap_order_messages *messages,
+                             kap_forwarded_fn done, void *done_ctx);
+bool kap_order_is_leading(struct kap_order *o); /* It is alone, or it leads and has all input of its view. */
+
 /* True: `done` was still to be called for that `done_ctx`, and will not be. The write may be committed all the same, and its
  * repetition counts once. Not for writes that must be taken. */
 bool kap_order_cancel_wait(struct kap_order *o, const void *done_ctx);

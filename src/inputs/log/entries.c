@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/data/binary.h"
+#include "inputs/log/bookmarks.h"
 
 #include <isa-l/crc.h>
 #include <limits.h>
@@ -112,8 +113,23 @@ static void set_tick(struct kap_log_summary *s, struct kap_reader *in)
     kap_buf_add(&s->unanswered, in->in);
 }
 
+static void follow_bookmarks(struct kap_log_summary *s, const struct kap_entry *e)
+{
+    if (s->next_bookmark.n && kap_entry_has_points(e))
+        s->has_bookmarks |= kap_bookmarks_set(&s->bookmarks, kap_buf_str(&s->next_bookmark));
+    kap_buf_reset(&s->next_bookmark);
+    if (e->kind == KAP_ENTRY_NEXT_BOOKMARK) {
+        kap_buf_add(&s->next_bookmark, e->body);
+    } else if (e->kind == KAP_ENTRY_BOOKMARKS) {
+        kap_buf_reset(&s->bookmarks);
+        kap_buf_add(&s->bookmarks, e->body);
+        s->has_bookmarks = true;
+    }
+}
+
 void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct kap_entry *e)
 {
+    follow_bookmarks(s, e);
     s->last_index = e->index;
     s->first_ns = s->first_ns ? s->first_ns : e->time_ns;
     s->last_ns = KAP_MAX(s->last_ns, e->time_ns);
@@ -200,5 +216,7 @@ void kap_log_summary_done(struct kap_log_summary *s)
     kap_free(s->spans);
     kap_free(s->names);
     kap_buf_done(&s->unanswered);
+    kap_buf_done(&s->bookmarks);
+    kap_buf_done(&s->next_bookmark);
     *s = (struct kap_log_summary){ 0 };
 }

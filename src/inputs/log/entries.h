@@ -35,6 +35,8 @@ enum kap_log_kind {
     /* A position, a signed number: see kap_input_log_has_responses_from(). It holds within its segment. */
     KAP_ENTRY_RESPONSES_FROM = 8,
     KAP_ENTRY_COMPLETE_AFTER = 9, /* likewise: see kap_input_log_stats.complete_after_ns */
+    KAP_ENTRY_BOOKMARKS = 10,     /* their list (bookmarks.h). Each segment repeats it */
+    KAP_ENTRY_NEXT_BOOKMARK = 11, /* one that holds only with the next entry, which has its points */
     KAP_ENTRY_LEFT_OUT = 16,      /* points were left out directly before or after it; no body */
 };
 
@@ -63,6 +65,8 @@ struct kap_log_summary { /* zeroed at first */
     int64_t tick_ns;           /* of its last KAP_ENTRY_TICK; 0: it has none */
     int64_t complete_after_ns; /* of its last KAP_ENTRY_COMPLETE_AFTER; 0: it has none, or its entries were not read */
     struct kap_buf unanswered; /* the rest of that entry, and of the summary's body */
+    bool has_bookmarks;        /* False also if its entries were not read. */
+    struct kap_buf bookmarks, next_bookmark;
     struct kap_logged_span *spans; /* by family; those without points are zeroed */
     uint64_t *names;               /* where its KAP_ENTRY_NAMES begin */
     size_t nspans, spans_cap, nnames, names_cap;

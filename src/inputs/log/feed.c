@@ -13,8 +13,14 @@ static bool wants(void *log, bool is_held)
     return is_held || kap_input_log_wants(log);
 }
 
-static bool add(void *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_held)
+static bool add(void *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_held,
+                struct kap_str bookmark)
 {
+    if (bookmark.n) {
+        bool is_promised = false;
+        kap_input_log_add_bookmark(log, bookmark, time_ns, points, is_read, is_held ? &is_promised : NULL);
+        return is_promised;
+    }
     if (is_held)
         return kap_input_log_add_held(log, time_ns, points);
     kap_input_log_add(log, time_ns, points, is_read);

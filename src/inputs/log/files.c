@@ -81,6 +81,9 @@ static void load_all(struct kap_log_files *f)
         f->last_ns = KAP_MAX(f->last_ns, f->summary.last_ns);
         if (!f->complete_after_ns)
             f->complete_after_ns = f->summary.complete_after_ns ? f->summary.complete_after_ns : INT64_MAX;
+        if (!f->has_bookmarks)
+            kap_buf_add(&f->bookmarks, kap_buf_str(&f->summary.bookmarks));
+        f->has_bookmarks |= f->summary.has_bookmarks;
         if (!f->tick_ns) {
             f->tick_ns = f->summary.tick_ns;
             kap_buf_add(&f->unanswered, kap_buf_str(&f->summary.unanswered));
@@ -114,5 +117,6 @@ void kap_log_files_close(struct kap_log_files *f)
 {
     kap_seglog_done(&f->log);
     kap_buf_done(&f->unanswered);
+    kap_buf_done(&f->bookmarks);
     kap_log_summary_done(&f->summary);
 }

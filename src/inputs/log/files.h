@@ -13,6 +13,8 @@ struct kap_log_files {
     int64_t last_ns, tick_ns;  /* of the newest entry and KAP_ENTRY_TICK at the start; 0: there was none */
     int64_t complete_after_ns; /* at the start, see kap_input_log_stats; 0: there was no segment */
     struct kap_buf unanswered; /* of that tick */
+    bool has_bookmarks;        /* at the start */
+    struct kap_buf bookmarks;
 };
 
 /* Seals what a crash has left open, without a torn end. Damage is reported (storage/damage.h), and costs the rest of its

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "base/data/binary.h"
+#include "inputs/log/bookmarks.h"
 #include "inputs/log/files.h"
 #include "inputs/log/old_journal.h"
 
@@ -56,6 +57,11 @@ struct kap_input_log {
     int64_t promised_ns; /* the latest entry for which kap_input_log_add_held() has returned true */
     bool is_leaving_out; /* since the latest points that were put */
     bool is_failing;     /* since the latest points that were written */
+    struct {
+        struct kap_buf list;
+        /* The number of its changes; of those that the present segment has; and of those that are synced. */
+        uint64_t changes, noted, synced;
+    } bookmarks;
     /* Monotonic: */
     int64_t spent_until_ns;           /* when the input so far is within the average again */
     _Atomic int64_t refuses_until_ns; /* 0: it never has */
@@ -96,6 +102,7 @@ static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
 static void begin_segment(struct kap_input_log *log, int64_t time_ns)
 {
     log->noted_complete_ns = INT64_MAX;
+    log->bookmarks.noted = 0;
     kap_logged_writer_free(log->writer);
     log->writer = kap_logged_writer_new();
     log->bytes = log->name_bytes = 0;
@@ -113,16 +120,21 @@ static void continue_segment(struct kap_input_log *log, int64_t time_ns)
     if (log->noted_complete_ns != log->stats.complete_after_ns)
         put_number(log, KAP_ENTRY_COMPLETE_AFTER, time_ns, KAP_STR(""), log->stats.complete_after_ns);
     log->noted_complete_ns = log->stats.complete_after_ns;
+    if (log->bookmarks.noted != log->bookmarks.changes)
+        put_entry(log, KAP_ENTRY_BOOKMARKS, time_ns, kap_buf_str(&log->bookmarks.list), KAP_STR(""));
+    log->bookmarks.noted = log->bookmarks.changes;
 }
 
-static void put_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
+/* Points with a bookmark form one entry, so that a crash leaves all of them or none. */
+static void put_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read,
+                       struct kap_str bookmark)
 {
     struct kap_line_batch part = *points;
     if (log->knows_gaps && log->stats.complete_after_ns == INT64_MAX)
         log->stats.complete_after_ns = time_ns;
     for (size_t i = 0; i < points->n; i += part.n) {
         part.points = points->points + i;
-        part.n = KAP_MIN(points->n - i, (size_t)ENTRY_POINTS);
+        part.n = bookmark.n ? points->n : KAP_MIN(points->n - i, (size_t)ENTRY_POINTS);
         continue_segment(log, time_ns);
         if (log->is_leaving_out)
             put_entry(log, KAP_ENTRY_LEFT_OUT, time_ns, KAP_STR(""), KAP_STR(""));
@@ -130,6 +142,8 @@ static void put_points(struct kap_input_log *log, int64_t time_ns, const struct 
         const struct kap_logged_blocks blocks = kap_logged_write(log->writer, &part);
         if (blocks.names.n)
             put_entry(log, KAP_ENTRY_NAMES, time_ns, blocks.names, KAP_STR(""));
+        if (bookmark.n)
+            put_entry(log, KAP_ENTRY_NEXT_BOOKMARK, time_ns, bookmark, KAP_STR(""));
         put_entry(log, is_read ? KAP_ENTRY_POINTS : KAP_ENTRY_UNREAD, time_ns, blocks.spans, blocks.points);
     }
     log->waiting_points += points->n;
@@ -194,7 +208,7 @@ static bool add_points(struct kap_input_log *log, int64_t time_ns, const struct 
     if (promises)
         log->promised_ns = time_ns;
     if (promises || now_ns >= atomic_load(&log->refuses_until_ns))
-        put_points(log, time_ns, points, is_read);
+        put_points(log, time_ns, points, is_read, KAP_STR(""));
     else
         count_left_out(log, points->n, now_ns);
     spend(log, points->n, now_ns);
@@ -295,6 +309,88 @@ void kap_input_log_resume(struct kap_input_log *log)
     kap_unlock(&log->lock);
 }
 
+/* --- bookmarks --- */
+
+/* Under the lock, as is the next one. */
+static bool is_disk_usable(const struct kap_input_log *log, int64_t now_ns)
+{
+    return log->files.log.waiting.n < WAITING_BYTES &&
+           (log->reason == ABOVE_RATE || now_ns >= atomic_load(&log->refuses_until_ns));
+}
+
+/* With the time of the latest entry, as members compare these times. A log without entries has no points that could count twice. */
+static void note_bookmarks(struct kap_input_log *log)
+{
+    if (log->bookmarks.noted != log->bookmarks.changes && log->stats.last_ns)
+        continue_segment(log, log->stats.last_ns);
+}
+
+void kap_input_log_add_bookmark(struct kap_input_log *log, struct kap_str bookmark, int64_t time_ns,
+                                const struct kap_line_batch *points, bool is_read, bool *ret_is_promised)
+{
+    const int64_t now_ns = kap_clock_mono(log->clock);
+    kap_lock(&log->lock);
+    if (log->files.log.waiting.n >= WAITING_BYTES)
+        refuse_until(log, now_ns + RETRY_NS, DISK_IS_SLOW);
+    const bool is_put = points->n && is_disk_usable(log, now_ns);
+    if (ret_is_promised)
+        *ret_is_promised = is_put && is_reliable(log);
+    if (ret_is_promised && *ret_is_promised)
+        log->promised_ns = time_ns;
+    if (is_put)
+        put_points(log, time_ns, points, is_read, bookmark);
+    else if (points->n)
+        count_left_out(log, points->n, now_ns);
+    log->bookmarks.changes += kap_bookmarks_set(&log->bookmarks.list, bookmark);
+    if (is_put)
+        log->bookmarks.noted = log->bookmarks.changes;
+    unlock_and_wake(log);
+}
+
+bool kap_input_log_is_congested(struct kap_input_log *log)
+{
+    kap_lock(&log->lock);
+    const bool is_congested = log->files.log.waiting.n >= WAITING_BYTES / 4 && log->files.log.waiting.n < WAITING_BYTES;
+    kap_unlock(&log->lock);
+    return is_congested;
+}
+
+void kap_input_log_forget_bookmarks(struct kap_input_log *log)
+{
+    kap_lock(&log->lock);
+    log->bookmarks.changes += log->bookmarks.list.n > 0;
+    kap_buf_reset(&log->bookmarks.list);
+    note_bookmarks(log);
+    unlock_and_wake(log);
+}
+
+void kap_input_log_copy_bookmarks(struct kap_input_log *log, struct kap_buf *ret_list)
+{
+    kap_lock(&log->lock);
+    kap_buf_add(ret_list, kap_buf_str(&log->bookmarks.list));
+    kap_unlock(&log->lock);
+}
+
+bool kap_input_log_sync_bookmarks(struct kap_input_log *log)
+{
+    kap_lock(&log->lock);
+    const uint64_t changes = log->bookmarks.changes;
+    const bool was_synced = log->bookmarks.synced == changes,
+               is_usable = is_disk_usable(log, kap_clock_mono(log->clock));
+    if (!was_synced && is_usable)
+        note_bookmarks(log);
+    kap_unlock(&log->lock);
+    if (was_synced || !is_usable)
+        return was_synced;
+    bool is_synced = kap_input_log_sync(log);
+    kap_lock(&log->lock);
+    is_synced = is_synced && !log->is_failing;
+    if (is_synced)
+        log->bookmarks.synced = KAP_MAX(log->bookmarks.synced, changes);
+    kap_unlock(&log->lock);
+    return is_synced;
+}
+
 /* --- writing --- */
 
 /* What waits refers to names that the disk has not taken, so it is lost too. Under both locks. */
@@ -377,12 +473,13 @@ void kap_input_log_flush(struct kap_input_log *log)
     write_waiting(log, false);
 }
 
-void kap_input_log_sync(struct kap_input_log *log)
+bool kap_input_log_sync(struct kap_input_log *log)
 {
     kap_input_log_flush(log);
     kap_lock(&log->files_lock);
-    kap_seglog_sync(&log->files.log);
+    const bool is_synced = kap_seglog_sync(&log->files.log);
     kap_unlock(&log->files_lock);
+    return is_synced;
 }
 
 static void *write_entries(void *arg)
@@ -443,7 +540,7 @@ static void add_old_points(void *ctx, int64_t time_ns, const struct kap_line_bat
 {
     struct kap_input_log *log = ctx;
     kap_lock(&log->lock);
-    put_points(log, KAP_MAX(time_ns, log->stats.last_ns), points, true);
+    put_points(log, KAP_MAX(time_ns, log->stats.last_ns), points, true, KAP_STR(""));
     const bool is_full = log->files.log.waiting.n >= KEPT_BUFFER_BYTES;
     kap_unlock(&log->lock);
     if (is_full)
@@ -469,6 +566,8 @@ static enum kap_status start(struct kap_input_log *log, const struct kap_input_l
     log->stats.last_ns = log->files.last_ns;
     log->stats.tick_ns = log->files.tick_ns;
     log->stats.was_complete_after_ns = log->files.complete_after_ns;
+    kap_buf_add(&log->bookmarks.list, kap_buf_str(&log->files.bookmarks));
+    log->bookmarks.changes = log->bookmarks.noted = log->files.has_bookmarks;
     convert_old_journal(log);
     kap_input_log_flush(log);
     log->has_thread = kap_thread_start(&log->thread, "input log", write_entries, log) == 0;
@@ -509,6 +608,7 @@ void kap_input_log_close(struct kap_input_log *log)
     kap_input_log_flush(log);
     kap_log_files_close(&log->files);
     kap_logged_writer_free(log->writer);
+    kap_buf_done(&log->bookmarks.list);
     pthread_cond_destroy(&log->closed);
     pthread_cond_destroy(&log->added);
     kap_mutex_destroy(&log->lock);

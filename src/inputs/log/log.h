@@ -58,7 +58,17 @@ void kap_input_log_note_gap(struct kap_input_log *log, int64_t position_ns);
 void kap_input_log_resume(struct kap_input_log *log);
 /* Returns when readers find what was added before the call, as far as the disk takes it. */
 void kap_input_log_flush(struct kap_input_log *log);
-void kap_input_log_sync(struct kap_input_log *log); /* The same, and it survives a power cut. */
+bool kap_input_log_sync(struct kap_input_log *log); /* The same. True: it survives a power cut. */
+
+/* Adds a bookmark (inputs/log/bookmarks.h) with its points, which may be none. The rate does not apply: their reader slows down
+ * while kap_input_log_is_congested(). For held points *ret_is_promised is the result of kap_input_log_add_held(); else it is NULL. */
+void kap_input_log_add_bookmark(struct kap_input_log *log, struct kap_str bookmark, int64_t time_ns,
+                                const struct kap_line_batch *points, bool is_read, bool *ret_is_promised);
+bool kap_input_log_is_congested(struct kap_input_log *log);
+void kap_input_log_forget_bookmarks(struct kap_input_log *log); /* The tasks get input that this log lacks. */
+void kap_input_log_copy_bookmarks(struct kap_input_log *log, struct kap_buf *ret_list);
+/* True: the bookmarks that were added before the call survive a power cut. Costs nothing unless they have changed. */
+bool kap_input_log_sync_bookmarks(struct kap_input_log *log);
 
 struct kap_input_log_stats {
     uint64_t points, left_out; /* since the start */

@@ -1,4 +1,5 @@
 sources += files(
+    'bookmarks.c',
     'entries.c',
     'feed.c',
     'files.c',

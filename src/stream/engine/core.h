@@ -69,6 +69,7 @@ struct kap_input {
     int64_t logged_ns;          /* the time of its entries there; 0: it has none */
     bool is_ordered, is_own;    /* see struct kap_write */
     struct kap_entry_time at;   /* zeros: it is no entry of a cluster */
+    struct kap_str bookmark;    /* see kap_input_set_bookmark() */
     _Atomic unsigned refs;
     struct kap_input *next;      /* pool */
     struct kap_input_msg msgs[]; /* one for each worker */
@@ -355,6 +356,7 @@ int64_t kap_worker_age_groups(struct kap_worker *w);
 
 /* notices.c */
 int64_t kap_task_find_refused_write(void *task, int64_t until_ns); /* see kap_node_find_refused_write() */
+int64_t kap_task_find_input_lag(void *task, int64_t until_ns);     /* see kap_node_find_input_lag() */
 
 /* budget.c: all on a worker */
 void kap_budget_measure_process(struct kap_engine *e);

@@ -3,7 +3,9 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/data/line_message.h"
 #include "base/data/packed.h"
+#include "stream/engine/messages.h"
 #include "base/data/remote_write.h"
 #include "base/thread.h"
 
@@ -386,6 +388,7 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
     in->is_ordered = w->is_ordered;
     in->is_own = w->is_own;
     in->at = (struct kap_entry_time){ 0 };
+    in->bookmark = KAP_STR("");
     in->began_ns = kap_clock_wall(e->clock);
     const bool is_read = has_readers(en);
     /* They would keep an idle disk busy. A cluster orders them only for a task, and this member may be its standby. */
@@ -497,6 +500,17 @@ struct kap_input *kap_engine_parse_pieces(struct kap_engine *e, const struct kap
 void kap_input_piece(struct kap_input *in, struct kap_str text)
 {
     kap_line_piece(in->parser, text);
+}
+
+void kap_input_add_message(struct kap_input *in, struct kap_str text, int64_t time_ns)
+{
+    kap_line_read_message(in->parser, text, time_ns);
+}
+
+void kap_input_set_bookmark(struct kap_input *in, struct kap_str bookmark)
+{
+    in->bookmark = bookmark;
+    in->is_logged |= bookmark.n && in->is_for_log;
 }
 
 size_t kap_input_held(const struct kap_input *in)
@@ -632,7 +646,7 @@ static void write_to_log(struct kap_input *in, bool is_read)
         in->at.position_ns = in->logged_ns;
     atomic_store_explicit(&in->db->logged_ns, in->logged_ns, memory_order_relaxed);
     const bool is_in_log = in->is_logged &&
-                           e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read || is_held, is_held);
+                           e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read || is_held, is_held, in->bookmark);
     if (is_held)
         kap_held_add_entry(in, is_in_log);
 }
@@ -668,6 +682,8 @@ static void pass_on(struct kap_input *in)
         if (workers)
             send(in, workers);
         kap_unlock(&e->order_lock);
+    } else if (in->bookmark.n && in->is_logged) {
+        (void)e->log.add(e->log.ctx, 0, &in->batch, false, false, in->bookmark);
     }
     if (!workers)
         kap_input_free(in);
@@ -677,6 +693,12 @@ void kap_input_apply(struct kap_input *in)
 {
     count_input(in);
     pass_on(in);
+}
+
+void kap_input_apply_alone(struct kap_input *in)
+{
+    in->is_ordered = false;
+    kap_input_apply(in);
 }
 
 bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(void *ctx), void *ctx)

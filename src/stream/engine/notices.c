@@ -14,6 +14,7 @@ enum {
 static const int64_t lifetimes_ns[KAP_NOTICE_KINDS] = {
     [KAP_NOTICE_WRITES_REFUSED] = 10 * KAP_S, /* A refused client needs time to come back. */
     [KAP_NOTICE_TASK_FULL] = 2 * KAP_MINUTE,  /* Only new groups renew it, and they come with the flushes of clients. */
+    [KAP_NOTICE_INPUT_CURRENT] = 3 * KAP_S,
 };
 
 struct history {
@@ -24,7 +25,13 @@ struct history {
     unsigned latest;
 };
 
+struct expected_input {
+    char *db, *name;
+};
+
 struct kap_notices {
+    struct expected_input *inputs;
+    size_t ninputs, inputs_cap;
     void (*propose)(void *ctx, struct kap_notice notice);
     _Atomic bool has_any[KAP_NOTICE_KINDS];
     kap_mutex lock;                              /* Protects the histories. */
@@ -48,6 +55,11 @@ void kap_notices_free(struct kap_notices *all)
             kap_free(history);
         kap_map_free(all->histories[kind]);
     }
+    for (size_t i = 0; i < all->ninputs; i++) {
+        kap_free(all->inputs[i].db);
+        kap_free(all->inputs[i].name);
+    }
+    kap_free(all->inputs);
     kap_mutex_destroy(&all->lock);
     kap_free(all);
 }
@@ -142,6 +154,43 @@ int64_t kap_task_find_refused_write(void *task, int64_t until_ns)
         const struct kap_notice refused = { KAP_NOTICE_WRITES_REFUSED, kap_sym_str(t->ingress_dbs[i]->source.db) };
         const int64_t refused_ns = kap_engine_find_notice(t->worker->engine, refused, until_ns);
         latest_ns = KAP_MAX(latest_ns, refused_ns);
+    }
+    return latest_ns;
+}
+
+void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input)
+{
+    struct kap_notices *all = e->notices;
+    KAP_GROW(all->inputs, all->inputs_cap, all->ninputs + 1);
+    all->inputs[all->ninputs++] = (struct expected_input){ kap_asprintf("%.*s", KAP_STR_ARG(db)),
+                                                           kap_asprintf("%.*s", KAP_STR_ARG(input)) };
+}
+
+/* The latest time up to `until_ns` at which the input was not current. */
+static int64_t find_lag(struct kap_notices *all, const char *input, int64_t until_ns)
+{
+    int64_t lag_ns = until_ns;
+    kap_lock(&all->lock);
+    const struct history *h = find_history(all, (struct kap_notice){ KAP_NOTICE_INPUT_CURRENT, kap_str(input) }, false);
+    for (size_t i = 0; h && i < SPANS; i++)
+        if (until_ns <= h->spans[i].until_ns)
+            lag_ns = KAP_MIN(lag_ns, h->spans[i].after_ns);
+    kap_unlock(&all->lock);
+    return lag_ns;
+}
+
+int64_t kap_task_find_input_lag(void *task, int64_t until_ns)
+{
+    const struct kap_task *t = task;
+    struct kap_notices *all = t->worker->engine->notices;
+    int64_t latest_ns = 0;
+    for (size_t k = 0; k < all->ninputs && t->nbranches > 0; k++) { /* A batch task has no branches. */
+        for (size_t i = 0; i < t->ningress_dbs; i++) {
+            if (!kap_str_is(kap_sym_str(t->ingress_dbs[i]->source.db), all->inputs[k].db))
+                continue;
+            const int64_t lag_ns = find_lag(all, all->inputs[k].name, until_ns);
+            latest_ns = KAP_MAX(latest_ns, lag_ns);
+        }
     }
     return latest_ns;
 }

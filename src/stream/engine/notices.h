@@ -13,6 +13,7 @@ struct kap_notices;
 enum kap_notice_kind {                            /* Members exchange these numbers. */
                        KAP_NOTICE_WRITES_REFUSED, /* for overload; the subject is the database */
                        KAP_NOTICE_TASK_FULL,      /* it is to take no new groups; the subject is the task */
+                       KAP_NOTICE_INPUT_CURRENT,  /* the subject is an input: see kap_engine_expect_input() */
                        KAP_NOTICE_KINDS
 };
 
@@ -26,6 +27,9 @@ void kap_notices_free(struct kap_notices *all);
 
 /* Before kap_engine_begin_order(), whose `ctx` it gets. `propose` must not wait. */
 void kap_engine_order_notices(struct kap_engine *e, void (*propose)(void *ctx, struct kap_notice notice));
+/* Before any task starts. The database lags whenever no KAP_NOTICE_INPUT_CURRENT holds for that input. So it also lags while no
+ * member is able to report anything, as after a start, or while the leader hangs. */
+void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input);
 /* Publishes a notice of this server. False: it was published within the last second, which is enough. */
 bool kap_engine_publish_notice(struct kap_engine *e, struct kap_notice notice);
 /* The notice holds after `clock_ns`. */

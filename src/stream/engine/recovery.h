@@ -35,7 +35,8 @@ struct kap_engine_log { /* see inputs/log/log.h */
     /* These must not wait for the disk. `add` is called with a lock of the engine held. It returns whether a hold can rely on the log
      * for these points. */
     bool (*wants)(void *ctx, bool is_held);
-    bool (*add)(void *ctx, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_held);
+    bool (*add)(void *ctx, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_held,
+                struct kap_str bookmark);
     void (*leave_out)(void *ctx, size_t points);
     int64_t (*lost_position)(void *ctx); /* of the latest entry that is gone although `add` has returned true */
     /* A cursor. `read` reuses the batch of *ret. False: there is no further entry up to that position; ret->gap_ns is set too. */

@@ -625,6 +625,7 @@ void kap_worker_attach_task(struct kap_task *t)
     t->shard->engine_task = t;
     t->shard->admit_group = kap_budget_admit_group;
     t->shard->find_refused_write = kap_task_find_refused_write;
+    t->shard->find_input_lag = kap_task_find_input_lag;
     t->shard->timers_ctx = t;
     t->shard->timers_moved = shard_timers_moved;
     kap_shard_attach(t->shard, call_in, t);

@@ -31,6 +31,11 @@ static void arm(struct kap_node *n, const struct group *g)
     kap_node_set_timer(n, (uint64_t)g->group->index + 1, g->due_ns);
 }
 
+static int64_t compute_due_time(const struct config *c, int64_t now_ns)
+{
+    return c->idle_ns > 0 ? now_ns + c->idle_ns : kap_time_truncate(now_ns, c->period_ns) + c->period_ns;
+}
+
 static void group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
     const struct config *c = kap_node_config(n);
@@ -38,7 +43,7 @@ static void group_open(struct kap_node *n, void *state, void *gs, struct kap_gro
     const int64_t now_ns = kap_node_now(n);
     g->group = kg;
     g->last_point_ns = g->last_barrier_ns = INT64_MIN;
-    g->due_ns = c->idle_ns > 0 ? now_ns + c->idle_ns : kap_time_truncate(now_ns, c->period_ns) + c->period_ns;
+    g->due_ns = compute_due_time(c, now_ns);
     struct state *s = state;
     if (kg->index >= s->n) {
         uint32_t cap = s->n;
@@ -129,6 +134,8 @@ static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
     const struct config *c = kap_node_config(n);
     if (g->due_ns > now_ns + KAP_MAX(c->idle_ns, c->period_ns))
         g->due_ns = now_ns; /* the clock was set back */
+    if (g->due_ns <= now_ns && kap_node_find_input_lag(n, now_ns) >= KAP_MAX(g->due_ns, 1))
+        g->due_ns = compute_due_time(c, now_ns); /* The barrier would overtake points that wait in Kafka. */
     if (g->due_ns > now_ns)
         arm(n, g);
     else

@@ -4,10 +4,11 @@
 #include "base/mem.h"
 #include "base/problems.h"
 
-/* Returns the time of the latest refusal in the interval before `time_ns`, or 0. */
+/* Returns the time of the latest refusal or lag in the interval before `time_ns`, or 0. */
 static int64_t find_refusal(const struct kap_excuse *x, const struct kap_node *n, int64_t time_ns)
 {
-    const int64_t noticed_ns = kap_node_find_refused_write(n, time_ns), latest_ns = KAP_MAX(noticed_ns, x->refused_ns);
+    const int64_t refused_ns = kap_node_find_refused_write(n, time_ns), lag_ns = kap_node_find_input_lag(n, time_ns);
+    const int64_t noticed_ns = KAP_MAX(refused_ns, lag_ns), latest_ns = KAP_MAX(noticed_ns, x->refused_ns);
     const bool is_clock_set_back = latest_ns - time_ns > x->interval_ns;
     return time_ns - latest_ns < x->interval_ns && !is_clock_set_back ? latest_ns : 0;
 }
@@ -30,13 +31,16 @@ bool kap_excuse_withholds_rate(struct kap_excuse *x, struct kap_node *n, int64_t
     }
     if (!is_low || !x->refused_ns)
         return false;
+    const bool is_lag = x->refused_ns == kap_node_find_input_lag(n, time_ns);
     if (!x->withholds)
-        kap_problem_raise(
-            KAP_PROBLEM_DEADMAN_SUSPENDED, kap_node_task(n),
-            "the deadman of task %.*s does not report its silent groups, as writes to its database were refused",
-            KAP_STR_ARG(kap_node_task(n)));
+        kap_problem_raise(KAP_PROBLEM_DEADMAN_SUSPENDED, kap_node_task(n),
+                          "the deadman of task %.*s does not report its silent groups, as %s",
+                          KAP_STR_ARG(kap_node_task(n)),
+                          is_lag ? "its input from Kafka was behind" : "writes to its database were refused");
     x->withholds = x->has_problem = true;
-    kap_node_note_dropped(n, 1, "the server has refused writes in this interval");
+    kap_node_note_dropped(n, 1,
+                          is_lag ? "the input from Kafka was behind in this interval"
+                                 : "the server has refused writes in this interval");
     return true;
 }
 

@@ -406,6 +406,12 @@ int64_t kap_node_find_refused_write(const struct kap_node *n, int64_t until_ns)
     return s->find_refused_write ? s->find_refused_write(s->engine_task, until_ns) : 0;
 }
 
+int64_t kap_node_find_input_lag(const struct kap_node *n, int64_t until_ns)
+{
+    const struct kap_shard *s = n->shard->first;
+    return s->find_input_lag ? s->find_input_lag(s->engine_task, until_ns) : 0;
+}
+
 static struct kap_str timer_key(const uint64_t *id)
 {
     return kap_strn((const char *)id, sizeof *id);

@@ -339,5 +339,7 @@ bool kap_node_alone(const struct kap_node *n);
 bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g);
 /* The latest time up to `until_ns` at which writes to a database of the task were refused for overload; 0: none is known. */
 int64_t kap_node_find_refused_write(const struct kap_node *n, int64_t until_ns);
+/* The same for the time at which points of such a database may have been waiting in Kafka. */
+int64_t kap_node_find_input_lag(const struct kap_node *n, int64_t until_ns);
 
 #endif

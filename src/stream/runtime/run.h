@@ -159,6 +159,7 @@ struct kap_shard {
     /* See the functions of these names in node.h. Of the first; NULL: no engine runs the shard. */
     bool (*admit_group)(void *ctx, const struct kap_group *g);
     int64_t (*find_refused_write)(void *ctx, int64_t until_ns);
+    int64_t (*find_input_lag)(void *ctx, int64_t until_ns);
     void *engine_task;         /* the `ctx` of these three */
     uint32_t first_groups;     /* their number when silent ones were first looked for */
     kap_counter silent_groups; /* see struct kap_task_stats */

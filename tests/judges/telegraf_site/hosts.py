@@ -6,6 +6,7 @@ import threading
 import time
 from dataclasses import dataclass, field
 
+from kafka import Producer
 from members import Member
 from outputs import BATCH, BUFFER, TIMEOUT
 
@@ -94,11 +95,26 @@ class Host:
             batch = self.make_batch()
 
 
+class KafkaHost(Host):
+    """Writes to Kafka instead. The producer keeps what no broker accepts."""
+
+    def make_batch(self) -> tuple[list[int], bytes]:
+        return self.rounds[:1], self.fleet.bodies.make_text(self.number, self.rounds[:1])
+
+    async def send_batch(self, rounds: list[int], body: bytes) -> bool:
+        self.fleet.producer.send_lines(b'host%05d' % self.number, body, self.fleet.data.time(rounds[0]))
+        self.fleet.writes.points += LINES
+        self.rounds.remove(rounds[0])
+        return True
+
+
 class Fleet(threading.Thread):
-    def __init__(self, size: int, spread: float, members: list[Member], bodies: Bodies, notifications: Notifications) -> None:
+    def __init__(self, size: int, spread: float, members: list[Member], bodies: Bodies, notifications: Notifications,
+                 producer: Producer | None) -> None:
         super().__init__(daemon=True)
         self.spread, self.members, self.bodies, self.data, self.notifications = spread, members, bodies, bodies.data, notifications
-        self.hosts = [Host(self, number) for number in range(size)]
+        self.producer = producer
+        self.hosts = [(KafkaHost if producer else Host)(self, number) for number in range(size)]
         self.writes = Writes()
         self.silent: set[int] = set()  # These hosts collect nothing.
         self.is_cut_off = self.explodes = False

@@ -17,6 +17,7 @@ SCENARIOS = {
     'short': 'drain kill-leader:1,drain',
     'faults': 'wait:130 kill-leader,wait:30 rolling,wait:30 add,wait:30 remove,wait:30 define,wait:30 '
               'slow-disk,silent:60,wait:30,slow-disk:0 kill-all,wait:90',
+    'kafka': 'wait:40 kill-leader,wait:20 kill-all:120,wait:30 broker-down,wait:40 cut-leader,wait:40 silent:60,wait:30',
     'overload': 'wait:60 backlog:600 drain,wait:130 explode:100 wait:100',
 }
 HARMLESS = ('wait', 'define')  # steps that are no fault
@@ -30,6 +31,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument('--steps', help="in place of the case's: 'STEP[:N],STEP[:N] ..', with a report after each word")
     parser.add_argument('--hosts', type=int, default=300, help=f'{LEAST_HOSTS} or more')
     parser.add_argument('--members', type=int, default=3)
+    parser.add_argument('--kafka', action='store_true', help='the hosts write to Kafka, as in the case of that name')
     parser.add_argument('--spread', type=float, default=0, help='seconds over which the flushes of a round are spread')
     parser.add_argument('--behind', type=int, default=0, help='seconds of points that each host has kept before the start')
     parser.add_argument('--same-order', action='store_true', help='fields always have the same order, unlike those of Telegraf')
@@ -56,6 +58,7 @@ def play(options: argparse.Namespace, case: str, without: set[str], folder: Path
     if options.cores and not is_slowed():
         rerun_slowed(options.cores, folder)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    options.kafka |= case == 'kafka'
     verdict.is_timed = not options.untimed
     site = Site(options, sum(name == 'add' for _, steps in parts for name, _ in steps), folder, verdict)
     try:

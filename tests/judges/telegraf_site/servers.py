@@ -34,7 +34,7 @@ def read_packaged_config(build: Path) -> str:
 class Server:
     """A member with the packaged configuration, without InfluxDB. If its build is a file, that is the program of Kapacitor 1.5.7."""
 
-    def __init__(self, member: Member, disk_library: str) -> None:
+    def __init__(self, member: Member, disk_library: str, sections: str) -> None:
         self.member, self.data = member, member.folder / 'data'
         self.cap = self.peak = 0  # resident bytes
         self.segments: dict[str, int] = {}  # by number: the last size of each segment of the input log, also of deleted ones
@@ -47,7 +47,7 @@ class Server:
             member.program = member.build
             member.config.write_text(REFERENCE_CONFIG.format(data=self.data))
         else:
-            member.config.write_text(read_packaged_config(member.build))
+            member.config.write_text(read_packaged_config(member.build) + sections)
         member.environment = [f'KAPACITOR_HOSTNAME={member.name}', f'KAPACITOR_DATA_DIR={self.data}', f'HOME={member.folder}',
                               *(f'KAPACITOR_{section}_ENABLED=false' for section in ('INFLUXDB_0', 'LOAD', 'REPORTING')),
                               f'SITE_DISK={member.folder}/disk', f'LD_PRELOAD={disk_library} {os.environ.get("LD_PRELOAD", "")}']

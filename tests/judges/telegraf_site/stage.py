@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from endpoint import Endpoint
+from kafka import Producer, Topic
 from members import API, Broken, Cluster, Member, wait_until
 from network import HUB
 from verdict import Verdict
@@ -19,6 +20,7 @@ from .servers import Server
 from .tasks import make_scripts, window
 
 READY_WITHIN = 180  # seconds
+HOSTS_PER_PARTITION = 8  # The mock then keeps six minutes.
 
 
 class Site:
@@ -28,12 +30,19 @@ class Site:
         self.cluster = Cluster(options.build, folder, 0, options.members + spares)
         self.members = self.cluster.members
         disk_library = build_library('disk', folder)
-        self.servers = {member: Server(member, disk_library) for member in self.cluster.everyone}
+        self.topic = self.create_topic() if options.kafka else None
+        sections = self.topic.make_config('telegraf') if self.topic else ''
+        self.servers = {member: Server(member, disk_library, sections) for member in self.cluster.everyone}
         self.notifications = Notifications(folder / 'notifications')
         self.data = Data(options.hosts, 0)
-        self.fleet = Fleet(options.hosts, options.spread, self.members, Bodies(self.data, folder, not options.same_order), self.notifications)
+        self.fleet = Fleet(options.hosts, options.spread, self.members, Bodies(self.data, folder, not options.same_order), self.notifications,
+                           self.topic and Producer(self.topic))
         self.restarting = threading.Lock()  # Who holds it may end and start members, or read their processes.
         self.remarks: list[str] = []  # for the next report
+
+    def create_topic(self) -> Topic:
+        return Topic(self.options.hosts // HOSTS_PER_PARTITION,
+                     environment={'LD_PRELOAD': build_library('listen', self.folder), 'SITE_ADDRESS': self.cluster.network.address[HUB]})
 
     def begin(self) -> None:
         """Returns just before the first flush."""
@@ -45,6 +54,8 @@ class Site:
             self.define_task(name, script)
         while len(self.members) < self.options.members:
             self.step_add()
+        if self.topic:
+            wait_until('the topic is read', lambda: any(m.stats('kapacitor_kafka_input')['reading'] for m in self.members), READY_WITHIN)
         self.data.start = int(time.time() - self.options.behind) // INTERVAL * INTERVAL + INTERVAL
         self.remarks.clear()
         time.sleep(max(self.data.start - time.time() - .3, 0))
@@ -107,6 +118,22 @@ class Site:
     def step_kill_all(self, seconds: int = 1) -> None:
         """all members are killed, and started after N seconds"""
         self.restart_members(self.members, Member.kill, seconds)
+
+    def step_broker_down(self, seconds: int = 60) -> None:
+        """a broker is down for N seconds, and nobody takes over its partitions"""
+        if not self.topic:
+            raise Broken('broker-down needs --kafka')
+        self.topic.command('broker_set_down', 2)
+        time.sleep(seconds)
+        self.topic.command('broker_set_up', 2)
+
+    def step_cut_leader(self, seconds: int = 30) -> None:
+        """the leader does not reach the other members for N seconds"""
+        leader, *others = self.cluster.ranked('site')
+        leader.strikes.append(time.monotonic())
+        self.cluster.network.cut({pair for other in others for pair in ((leader.name, other.name), (other.name, leader.name))})
+        time.sleep(seconds)
+        self.cluster.network.heal()
 
     def step_rolling(self) -> None:
         """each member is restarted when the previous one is ready"""

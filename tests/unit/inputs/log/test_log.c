@@ -4,6 +4,7 @@
 
 #include "base/duration.h"
 #include "base/data/packed.h"
+#include "inputs/log/bookmarks.h"
 #include "inputs/log/entries.h"
 #include "inputs/log/feed.h"
 #include "inputs/log/own_series.h"
@@ -409,6 +410,66 @@ TEST_WITH(a_torn_end_is_cut_off_without_a_report, begin, drop_test_dir)
                                                        : "m v=1 1\nm v=2 2\nm v=3 3\n"),
                          0);
     }
+}
+
+static void add_with_bookmark(struct writer *w, const char *lines, const char *name, const char *value)
+{
+    KAP_AUTO_BUF struct kap_buf bookmark = { 0 };
+    kap_bookmark_write(&bookmark, kap_str(name), kap_str(value));
+    parse(w, lines);
+    kap_input_log_add_bookmark(w->log, kap_buf_str(&bookmark), ++now_ns, &w->batch, true, NULL);
+    assert_true(kap_input_log_sync_bookmarks(w->log));
+}
+
+static bool has_bookmark(const struct writer *w, const char *name, const char *value)
+{
+    KAP_AUTO_BUF struct kap_buf list = { 0 };
+    kap_input_log_copy_bookmarks(w->log, &list);
+    return kap_str_is(kap_bookmarks_find(kap_buf_str(&list), kap_str(name)), value);
+}
+
+TEST_WITH(a_torn_end_leaves_points_and_their_bookmark_or_neither, begin, drop_test_dir)
+{
+    KAP_AUTO_BUF struct kap_buf many = { 0 };
+    KAP_AUTO_FREE char *sealed = kap_segment_path(&kap_log_format, test_dir, 1, true);
+    KAP_AUTO_FREE char *path = kap_segment_path(&kap_log_format, test_dir, 1, false);
+    for (int i = 0; i < 3000; i++)
+        kap_buf_addf(&many, "m v=2 %d\n", i);
+    for (off_t missing = 0; missing < 2; missing++) {
+        struct writer w;
+        assert_int_equal(remove_tree(test_dir), 0);
+        open_log(&w, 1 << 30, 0);
+        add_with_bookmark(&w, "m v=1 1", "a", "first");
+        add_with_bookmark(&w, many.p, "a", "second");
+        const off_t bytes = (off_t)kap_input_log_stats(w.log).bytes;
+        close_log(&w);
+        assert_true(rename(sealed, path) == 0 && truncate(path, bytes - missing) == 0);
+        open_log(&w, 1 << 30, 0);
+        KAP_AUTO_FREE char *lines = kap_asprintf("m v=1 1\n%s", missing ? "" : many.p);
+        has(lines);
+        assert_true(has_bookmark(&w, "a", missing ? "first" : "second"));
+        close_log(&w);
+    }
+}
+
+TEST_WITH(bookmarks_outlive_their_segments_until_they_are_forgotten, begin, drop_test_dir)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, KAP_HOUR);
+    kap_input_log_leave_out(w.log, (size_t)2 * KAP_INPUT_LOG_BURST_POINTS);
+    add_with_bookmark(&w, "m v=1 1", "a", "1");
+    has("m v=1 1\n"); /* The rate does not apply. */
+    add_with_bookmark(&w, "", "b", "2");
+    now_ns += 2 * KAP_HOUR;
+    add(&w, "m v=2 2");
+    has("m v=2 2\n");
+    for (int is_forgotten = 0; is_forgotten < 2; is_forgotten++) {
+        close_log(&w);
+        open_log(&w, 1 << 30, KAP_HOUR);
+        assert_true(has_bookmark(&w, "a", is_forgotten ? "" : "1") && has_bookmark(&w, "b", is_forgotten ? "" : "2"));
+        kap_input_log_forget_bookmarks(w.log);
+    }
+    close_log(&w);
 }
 
 static void change_byte(const char *path, off_t at, char to)

@@ -1,0 +1,475 @@
+/* The calls of librdkafka for the Kafka input: see consumer.h. */
+#include "inputs/kafka/consumer.h"
+
+#include "alerts/handlers/kafka.h"
+#include "base/clock.h"
+#include "base/lock.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "base/timer.h"
+#include "inputs/kafka/offsets.h"
+#include "inputs/kafka/partitions.h"
+
+#define PROBE_NS KAP_S
+#define CLOSE_NS (2 * KAP_S)
+enum {
+    REQUEST_MS = 2000,
+    PROBES_PER_COUNT = 10, /* of the partitions */
+    /* Fetched messages of all partitions. librdkafka may leave a full queue alone for a second, so this also limits a catch-up, to
+     * 190,000 of Telegraf's lines a second: those of 40,000 hosts. */
+    QUEUED_KB = 64 << 10,
+    LEAST_QUEUED_KB = 256, /* of one partition */
+};
+
+struct fetch { /* of one partition */
+    rd_kafka_queue_t *queue;
+    rd_kafka_message_t *head;
+    rd_kafka_resp_err_t error; /* since its latest message */
+    bool is_at_end;            /* The brokers give no more, although an open transaction may have further offsets. */
+    struct kap_probe probe;    /* under the lock */
+    /* The prober's own: */
+    int32_t broker;
+    bool is_suspect; /* Its latest probe has failed. */
+};
+
+struct kap_consumer {
+    struct kap_consumer_options opts;
+    struct kap_kafka_client client;
+    rd_kafka_topic_t *topic;
+    _Atomic int reported_partitions;
+    struct kap_partition *partitions; /* of this cell */
+    struct fetch *fetches;            /* one for each of them */
+    size_t n;
+    rd_kafka_message_t *taken;
+    int64_t started_ns, polled_ns, polled_wall_ns;
+
+    struct kap_timer prober;
+    unsigned probes;
+    size_t turn; /* of the suspects */
+    _Atomic bool has_suspects, is_closing;
+    kap_mutex lock; /* Protects the next one, and the probes of the fetches. */
+    struct kap_error probe_failure;
+};
+
+static void free_list(rd_kafka_topic_partition_list_t **list)
+{
+    rd_kafka_topic_partition_list_destroy(*list);
+}
+#define AUTO_LIST __attribute__((cleanup(free_list)))
+
+static rd_kafka_topic_partition_list_t *list_partitions(const struct kap_consumer *c, int64_t offset)
+{
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)c->n);
+    for (size_t i = 0; i < c->n; i++)
+        rd_kafka_topic_partition_list_add(list, c->opts.config->topic.p, c->partitions[i].id)->offset = offset;
+    return list;
+}
+
+/* librdkafka may reorder a list. */
+static size_t find_index(const struct kap_consumer *c, const rd_kafka_topic_partition_t *listed)
+{
+    return (size_t)(listed->partition / c->opts.config->cells);
+}
+
+static enum kap_status check_list(struct kap_consumer *c, rd_kafka_resp_err_t error,
+                                  const rd_kafka_topic_partition_list_t *list, struct kap_error *err)
+{
+    for (int i = 0; !error && list && i < list->cnt; i++)
+        error = list->elems[i].err;
+    if (!error && c->has_suspects) /* The client is to remember why another broker fails. */
+        return KAP_OK;
+    return kap_kafka_check_result(&c->client, error, err);
+}
+
+/* ---- probes ---- */
+
+static void note_brokers(struct kap_consumer *c, const struct rd_kafka_metadata_topic *topic)
+{
+    c->reported_partitions = topic->partition_cnt;
+    for (int k = 0; k < topic->partition_cnt; k++) {
+        const size_t i = (size_t)(topic->partitions[k].id / c->opts.config->cells);
+        if (i < c->n && c->partitions[i].id == topic->partitions[k].id)
+            c->fetches[i].broker = topic->partitions[k].leader;
+    }
+}
+
+static enum kap_status count_partitions(struct kap_consumer *c, struct kap_error *err)
+{
+    const struct rd_kafka_metadata *m = NULL;
+    rd_kafka_resp_err_t error = rd_kafka_metadata(c->client.rk, 0, c->topic, &m, REQUEST_MS);
+    if (!error) {
+        error = m->topic_cnt == 1 ? m->topics[0].err : RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
+        if (!error)
+            note_brokers(c, m->topics);
+        rd_kafka_metadata_destroy(m);
+    }
+    return check_list(c, error, NULL, err);
+}
+
+/* Probes the partitions on the broker of `suspect`, or else all that are no suspects. It fails for all of them or for none. */
+static void probe_ends(struct kap_consumer *c, const struct fetch *suspect)
+{
+    AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_END);
+    struct kap_error err;
+    for (size_t i = c->n; i-- > 0;)
+        if (suspect ? c->fetches[i].broker != suspect->broker : c->fetches[i].is_suspect)
+            (void)rd_kafka_topic_partition_list_del_by_idx(list, (int)i);
+    if (list->cnt == 0 || c->is_closing)
+        return;
+    const bool has_failed = check_list(c, rd_kafka_offsets_for_times(c->client.rk, list, REQUEST_MS), list, &err) !=
+                            KAP_OK;
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    kap_lock(&c->lock);
+    if (has_failed) {
+        c->probe_failure = err;
+        c->has_suspects = true;
+    }
+    for (const rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++) {
+        struct fetch *f = &c->fetches[find_index(c, p)];
+        f->is_suspect = has_failed;
+        if (!has_failed)
+            f->probe = (struct kap_probe){ p->offset, now_ns };
+    }
+    kap_unlock(&c->lock);
+}
+
+/* In turn, and only up to the first failure, so that dead brokers do not make the others seem unreachable. */
+static void probe_suspects(struct kap_consumer *c)
+{
+    for (size_t left = c->n; left > 0; left--) {
+        const struct fetch *f = &c->fetches[c->turn++ % c->n];
+        if (f->is_suspect)
+            probe_ends(c, f);
+        if (f->is_suspect)
+            return;
+    }
+    c->has_suspects = false;
+}
+
+static int64_t probe_topic(void *consumer)
+{
+    struct kap_consumer *c = consumer;
+    const int64_t next_ns = kap_clock_mono(&kap_clock_system) + PROBE_NS;
+    struct kap_error err;
+    probe_ends(c, NULL);
+    probe_suspects(c);
+    if (++c->probes % PROBES_PER_COUNT == 0 && !c->is_closing)
+        (void)count_partitions(c, &err);
+    const int64_t left_ns = next_ns - kap_clock_mono(&kap_clock_system);
+    return KAP_MAX(left_ns, 0);
+}
+
+int kap_consumer_count_partitions(const struct kap_consumer *c)
+{
+    return c->reported_partitions;
+}
+
+/* ---- offsets ---- */
+
+static size_t count_unplaced(const struct kap_consumer *c)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < c->n; i++)
+        n += c->partitions[i].next < 0;
+    return n;
+}
+
+static enum kap_status place_at_committed(struct kap_consumer *c, struct kap_error *err)
+{
+    AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_INVALID);
+    if (check_list(c, rd_kafka_committed(c->client.rk, list, REQUEST_MS), list, err) != KAP_OK)
+        return kap_wrap(err, "the offsets of group %s", c->opts.config->group.p);
+    for (const rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++)
+        if (c->partitions[find_index(c, p)].next < 0)
+            c->partitions[find_index(c, p)].next = p->offset;
+    return KAP_OK;
+}
+
+static enum kap_status place_at_ends(struct kap_consumer *c, struct kap_error *err)
+{
+    AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_END);
+    if (check_list(c, rd_kafka_offsets_for_times(c->client.rk, list, REQUEST_MS), list, err) != KAP_OK)
+        return kap_wrap(err, "a first start needs the ends of all partitions");
+    for (const rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++)
+        c->partitions[find_index(c, p)].next = p->offset;
+    return KAP_OK;
+}
+
+static enum kap_status place_partitions(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
+                                        struct kap_error *err)
+{
+    for (size_t i = 0; i < c->n; i++)
+        c->partitions[i].next = kap_offsets_find(offsets, c->partitions[i].id);
+    if (count_unplaced(c) > 0)
+        KAP_TRY(place_at_committed(c, err));
+    if (count_unplaced(c) == c->n && floor.n == 0)
+        KAP_TRY(place_at_ends(c, err));
+    for (size_t i = 0; i < c->n; i++) { /* A partition that was added later begins at 0. */
+        const int64_t least = kap_offsets_find(floor, c->partitions[i].id);
+        const int64_t next = KAP_MAX(c->partitions[i].next, least);
+        c->partitions[i].next = KAP_MAX(next, 0);
+    }
+    return KAP_OK;
+}
+
+void kap_consumer_write_offsets(const struct kap_consumer *c, struct kap_buf *out)
+{
+    for (size_t i = 0; i < c->n; i++)
+        kap_offsets_add(out, c->partitions[i].id, c->partitions[i].next);
+}
+
+enum kap_status kap_consumer_commit_offsets(struct kap_consumer *c, struct kap_str offsets, struct kap_error *err)
+{
+    AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_INVALID);
+    for (rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++)
+        p->offset = kap_offsets_find(offsets, p->partition); /* Negative ones are left out. */
+    rd_kafka_queue_t *queue = rd_kafka_queue_new(c->client.rk);
+    rd_kafka_resp_err_t error = rd_kafka_commit_queue(c->client.rk, list, queue, NULL, NULL);
+    rd_kafka_event_t *result = error ? NULL : rd_kafka_queue_poll(queue, REQUEST_MS);
+    if (!error)
+        error = result ? rd_kafka_event_error(result) : RD_KAFKA_RESP_ERR__TIMED_OUT;
+    const enum kap_status st = check_list(c, error, result ? rd_kafka_event_topic_partition_list(result) : NULL, err);
+    rd_kafka_event_destroy(result);
+    rd_kafka_queue_destroy(queue);
+    return st;
+}
+
+/* ---- messages ---- */
+
+static void start_fetch(struct kap_consumer *c, size_t i)
+{
+    struct fetch *f = &c->fetches[i];
+    f->queue = rd_kafka_queue_new(c->client.rk);
+    f->error = RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (rd_kafka_consume_start_queue(c->topic, c->partitions[i].id, c->partitions[i].next, f->queue) != 0)
+        f->error = rd_kafka_last_error();
+}
+
+static void stop_fetch(struct kap_consumer *c, size_t i)
+{
+    struct fetch *f = &c->fetches[i];
+    if (f->head)
+        rd_kafka_message_destroy(KAP_STEAL(f->head));
+    (void)rd_kafka_consume_stop(c->topic, c->partitions[i].id);
+    rd_kafka_queue_destroy(KAP_STEAL(f->queue));
+}
+
+/* The fetch has stopped, as its offset is out of range. If the range is not known, the new fetch stops in the same way. */
+static void jump_into_range(struct kap_consumer *c, size_t i)
+{
+    struct kap_partition *p = &c->partitions[i];
+    int64_t low, high;
+    if (!rd_kafka_query_watermark_offsets(c->client.rk, c->opts.config->topic.p, p->id, &low, &high, REQUEST_MS) &&
+        (p->next < low || p->next > high)) {
+        const int64_t to = p->next < low ? low : high;
+        c->opts.on_jump(c->opts.ctx, p->id, p->next, to);
+        p->next = to;
+    }
+    stop_fetch(c, i);
+    start_fetch(c, i);
+}
+
+static int64_t get_message_time(const struct kap_consumer *c, const rd_kafka_message_t *m)
+{
+    const int64_t ms = rd_kafka_message_timestamp(m, NULL);
+    return ms > 0 && ms < INT64_MAX / KAP_MS ? ms * KAP_MS : c->polled_wall_ns;
+}
+
+static void load_head(struct kap_consumer *c, size_t i)
+{
+    struct kap_partition *p = &c->partitions[i];
+    struct fetch *f = &c->fetches[i];
+    for (rd_kafka_message_t *m; (m = rd_kafka_consume_queue(f->queue, 0)); rd_kafka_message_destroy(m)) {
+        f->is_at_end = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+        f->error = f->is_at_end ? RD_KAFKA_RESP_ERR_NO_ERROR : m->err;
+        if (f->is_at_end) /* The markers of transactions have offsets too. */
+            p->next = KAP_MAX(p->next, m->offset);
+        if (m->err)
+            continue;
+        f->head = m;
+        kap_partition_set_head(p, get_message_time(c, m), c->polled_wall_ns);
+        return;
+    }
+    int64_t low;
+    if (f->is_at_end ||
+        rd_kafka_get_watermark_offsets(c->client.rk, c->opts.config->topic.p, p->id, &low, &p->fetched_end))
+        p->fetched_end = p->next;
+}
+
+static void release_message(struct kap_consumer *c)
+{
+    if (c->taken)
+        rd_kafka_message_destroy(KAP_STEAL(c->taken));
+}
+
+void kap_consumer_poll_partitions(struct kap_consumer *c)
+{
+    c->polled_wall_ns = kap_clock_wall(&kap_clock_system);
+    for (size_t i = 0; i < c->n; i++) {
+        if (!c->fetches[i].head)
+            load_head(c, i);
+        if (c->fetches[i].error == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET)
+            jump_into_range(c, i);
+    }
+    kap_lock(&c->lock);
+    for (size_t i = 0; i < c->n; i++)
+        kap_partition_note_probe(&c->partitions[i], c->fetches[i].probe);
+    kap_unlock(&c->lock);
+    c->polled_ns = kap_clock_mono(&kap_clock_system);
+}
+
+bool kap_consumer_take_message(struct kap_consumer *c, struct kap_kafka_message *ret)
+{
+    struct kap_partition *p = kap_partitions_choose_next(c->partitions, c->n, c->polled_ns);
+    release_message(c);
+    if (!p)
+        return false;
+    const size_t i = (size_t)(p - c->partitions);
+    const rd_kafka_message_t *m = c->taken = KAP_STEAL(c->fetches[i].head);
+    *ret = (struct kap_kafka_message){ p->id, m->offset, get_message_time(c, m),
+                                       kap_strn(m->len ? m->payload : "", m->len) };
+    p->next = m->offset + 1;
+    p->has_head = false;
+    load_head(c, i);
+    return true;
+}
+
+/* ---- lag ---- */
+
+static enum kap_status check_partition(struct kap_consumer *c, size_t i, struct kap_error *err)
+{
+    const struct kap_partition *p = &c->partitions[i];
+    if (c->fetches[i].error && p->next != p->latest.end)
+        return kap_fail(err, KAP_EIO, "partition %d fails at offset %lld: %s", p->id, (long long)p->next,
+                        rd_kafka_err2str(c->fetches[i].error));
+    if (kap_partition_is_reachable(p, c->polled_ns))
+        return KAP_OK;
+    kap_lock(&c->lock);
+    const enum kap_status st = kap_fail(err, KAP_EIO, "partition %d is unreachable: %s", p->id,
+                                        !c->has_suspects ? "its broker is slow" : c->probe_failure.msg);
+    kap_unlock(&c->lock);
+    return st;
+}
+
+enum kap_status kap_consumer_check_lag(struct kap_consumer *c, struct kap_kafka_lag *ret, struct kap_error *err)
+{
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    const struct kap_partition *last = c->partitions;
+    ret->messages = 0;
+    for (const struct kap_partition *p = c->partitions; p < c->partitions + c->n; p++) {
+        ret->messages += KAP_MAX(p->latest.end - p->next, 0);
+        if (p->complete_ns < last->complete_ns)
+            last = p;
+    }
+    ret->ns = now_ns - KAP_MAX(last->complete_ns, c->started_ns);
+    for (size_t i = 0; i < c->n; i++)
+        KAP_TRY(check_partition(c, i, err));
+    if (kap_partition_is_current(last, now_ns))
+        return KAP_OK;
+    return kap_fail(err, KAP_ELIMIT, "%lld messages wait, those of partition %d for %lld s", (long long)ret->messages,
+                    last->id, (long long)(ret->ns / KAP_S));
+}
+
+/* ---- life ---- */
+
+static enum kap_status open_client(struct kap_consumer *c, struct kap_error *err)
+{
+    const size_t share_kb = QUEUED_KB / KAP_MAX(c->n, (size_t)1);
+    KAP_AUTO_FREE char *queued_kb = kap_asprintf("%zu", KAP_MAX(share_kb, (size_t)LEAST_QUEUED_KB));
+    const char *const options[][2] = {
+        { "group.id", c->opts.config->group.p },
+        { "enable.auto.commit", "false" },
+        { "enable.auto.offset.store", "false" },
+        { "topic.auto.commit.enable", "false" },
+        { "auto.offset.reset", "error" },
+        { "enable.partition.eof", "true" },
+        { "queued.max.messages.kbytes", queued_kb }, /* of each partition */
+        { "fetch.max.bytes", "16777216" },           /* By default it is as small as one queue. */
+        { "fetch.min.bytes", "65536" },              /* A fetch for each host would cost more than its points. */
+        { "fetch.wait.max.ms", "250" },
+        { "reconnect.backoff.max.ms",
+          "1000" }, /* Brokers that return together are read within KAP_PARTITION_WAIT_NS. */
+        { "socket.timeout.ms", "10000" },
+    };
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    for (size_t i = 0; i < KAP_COUNT(options); i++) {
+        if (kap_kafka_set_option(conf, options[i][0], options[i][1], err) != KAP_OK) {
+            rd_kafka_conf_destroy(conf);
+            return KAP_EINVAL;
+        }
+    }
+    KAP_TRY(kap_kafka_open_client(c->opts.section, RD_KAFKA_CONSUMER, conf, &c->client, err));
+    c->topic = rd_kafka_topic_new(c->client.rk, c->opts.config->topic.p, NULL);
+    return c->topic ? KAP_OK : kap_fail(err, KAP_EINVAL, "kafka: %s", rd_kafka_err2str(rd_kafka_last_error()));
+}
+
+enum kap_status kap_consumer_new(const struct kap_consumer_options *opts, struct kap_consumer **ret,
+                                 struct kap_error *err)
+{
+    struct kap_consumer *c = KAP_NEW(struct kap_consumer);
+    const size_t most = (size_t)(opts->partitions / opts->config->cells) + 1;
+    c->opts = *opts;
+    c->reported_partitions = opts->partitions;
+    c->partitions = KAP_ARRAY(struct kap_partition, most);
+    c->fetches = KAP_ARRAY(struct fetch, most);
+    for (int32_t id = 0; id < opts->partitions; id++)
+        if (id % opts->config->cells == opts->config->cell)
+            c->partitions[c->n++].id = id;
+    kap_mutex_init(&c->lock, "kafka/consumer");
+    const enum kap_status st = open_client(c, err);
+    if (st == KAP_OK)
+        *ret = c;
+    else
+        kap_consumer_free(c);
+    return st;
+}
+
+enum kap_status kap_consumer_start(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
+                                   struct kap_error *err)
+{
+    KAP_TRY(count_partitions(c, err));
+    if (c->reported_partitions != c->opts.partitions)
+        return kap_fail(err, KAP_ESTATE, "the partitions are being assigned");
+    if (c->n == 0)
+        return kap_fail(err, KAP_EINVAL, "the topic has %d partitions, so cell %lld gets none", c->opts.partitions,
+                        (long long)c->opts.config->cell);
+    KAP_TRY(place_partitions(c, offsets, floor, err));
+    for (size_t i = 0; i < c->n; i++)
+        start_fetch(c, i);
+    c->started_ns = kap_clock_mono(&kap_clock_system);
+    kap_timer_start(&c->prober, "kafka probe", probe_topic, c, 0);
+    return KAP_OK;
+}
+
+static void *destroy_consumer(void *consumer)
+{
+    struct kap_consumer *c = consumer;
+    release_message(c);
+    for (size_t i = 0; i < c->n && c->fetches[i].queue; i++)
+        stop_fetch(c, i);
+    if (c->topic)
+        rd_kafka_topic_destroy(c->topic);
+    if (c->client.rk)
+        kap_kafka_close_client(&c->client);
+    kap_mutex_destroy(&c->lock);
+    kap_free(c->fetches);
+    kap_free(c->partitions);
+    kap_free(c);
+    return NULL;
+}
+
+/* librdkafka waits for the results of commits, and for the lookup of names. A stop of the server must not. */
+void kap_consumer_free(struct kap_consumer *c)
+{
+    pthread_t thread;
+    if (!c)
+        return;
+    c->is_closing = true;
+    kap_timer_stop(&c->prober);
+    const int64_t until_ns = kap_clock_wall(&kap_clock_system) + CLOSE_NS;
+    const struct timespec until = { until_ns / KAP_S, until_ns % KAP_S };
+    if (kap_thread_start(&thread, "kafka close", destroy_consumer, c) != 0)
+        (void)destroy_consumer(c);
+    else if (pthread_timedjoin_np(thread, NULL, &until) != 0)
+        pthread_detach(thread);
+}

@@ -1,0 +1,4 @@
+sources += files('offsets.c', 'partitions.c', 'section.c')
+if dependency('rdkafka', required: get_option('kafka')).found()
+    sources += files('consumer.c', 'reader.c')
+endif

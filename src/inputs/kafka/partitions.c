@@ -1,0 +1,55 @@
+/* The order and the lag of partitions: see partitions.h. */
+#include "inputs/kafka/partitions.h"
+
+#include "base/mem.h"
+
+/* The message of a host whose clock is ahead would hold up its partition. It gets the time of the previous one. */
+void kap_partition_set_head(struct kap_partition *p, int64_t message_ns, int64_t wall_ns)
+{
+    p->has_head = true;
+    if (message_ns <= wall_ns)
+        p->head_ns = message_ns;
+}
+
+void kap_partition_note_probe(struct kap_partition *p, struct kap_probe probe)
+{
+    p->latest = probe;
+    if (p->next >= probe.end)
+        p->awaited = probe;
+    if (p->next < p->awaited.end)
+        return;
+    p->complete_ns = p->awaited.time_ns;
+    p->awaited = probe;
+}
+
+bool kap_partition_is_reachable(const struct kap_partition *p, int64_t now_ns)
+{
+    return p->latest.time_ns && now_ns - p->latest.time_ns < KAP_PARTITION_SILENT_NS;
+}
+
+bool kap_partition_is_current(const struct kap_partition *p, int64_t now_ns)
+{
+    return kap_partition_is_reachable(p, now_ns) && p->complete_ns && now_ns - p->complete_ns < KAP_PARTITION_LAG_NS;
+}
+
+static bool expects_message(const struct kap_partition *p, int64_t now_ns)
+{
+    return !p->has_head && (p->next < KAP_MAX(p->fetched_end, p->latest.end) || !kap_partition_is_reachable(p, now_ns));
+}
+
+struct kap_partition *kap_partitions_choose_next(struct kap_partition *v, size_t n, int64_t now_ns)
+{
+    struct kap_partition *oldest = NULL;
+    bool waits = false;
+    for (struct kap_partition *p = v; p < v + n; p++)
+        if (p->has_head && (!oldest || p->head_ns < oldest->head_ns))
+            oldest = p;
+    for (struct kap_partition *p = v; p < v + n; p++) {
+        if (!expects_message(p, now_ns))
+            p->blocks_ns = 0;
+        else if (oldest && !p->blocks_ns)
+            p->blocks_ns = now_ns;
+        waits |= p->blocks_ns && now_ns - p->blocks_ns < KAP_PARTITION_WAIT_NS;
+    }
+    return waits ? NULL : oldest;
+}

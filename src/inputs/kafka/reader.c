@@ -1,0 +1,401 @@
+/* The thread of a Kafka input: see reader.h. */
+#include "inputs/kafka/reader.h"
+
+#include "alerts/handlers/kafka.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/problems.h"
+#include "base/quarantine.h"
+#include "base/shadow.h"
+#include "base/thread.h"
+#include "base/timer.h"
+#include "inputs/kafka/consumer.h"
+#include "inputs/log/bookmarks.h"
+#include "stream/engine/messages.h"
+#include "stream/engine/notices.h"
+
+#define GATHER_NS (100 * KAP_MS) /* after a batch that is not full */
+#define ROOM_NS (10 * KAP_MS)    /* between two looks at the queues of the workers */
+#define RETRY_NS KAP_S
+#define COMMIT_NS (5 * KAP_S)
+#define COUNTED_NS (15 * KAP_MINUTE) /* for which a member numbers its equal points (cluster/input/arrivals.h) */
+enum { BATCH_BYTES = 1 << 20, BATCH_MESSAGES = 4096, SHOWN_BYTES = 200 };
+
+struct kap_kafka_reader {
+    struct kap_kafka_reader_options opts;
+    char *name, *bookmark_name;
+    uint64_t name_hash;
+    pthread_t thread;
+    bool runs;
+    _Atomic bool is_stopping, is_reading;
+    _Atomic int64_t messages, skipped, lost, lag_messages, lag_ns, committed_ns;
+
+    /* The thread's own. The committer runs only while the consumer has started. */
+    struct kap_consumer *consumer;
+    const void *section; /* of that consumer */
+    int partitions;
+    struct kap_timer committer;
+    /* The offsets after this member's latest batch. If it read earlier messages again, they would count as further equal points. */
+    struct kap_buf counted;
+    int64_t counted_ns;
+};
+
+/* ---- reports ---- */
+
+static void report_behind(const struct kap_kafka_reader *r, const char *why)
+{
+    kap_problem_raise(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name), "the Kafka input %s is behind: %s", r->name, why);
+}
+
+static void report_lag(struct kap_kafka_reader *r)
+{
+    struct kap_kafka_lag lag;
+    struct kap_error why;
+    if (kap_consumer_check_lag(r->consumer, &lag, &why) == KAP_OK) {
+        kap_problem_end(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name));
+        (void)kap_engine_publish_notice(r->opts.engine,
+                                        (struct kap_notice){ KAP_NOTICE_INPUT_CURRENT, kap_str(r->name) });
+    } else {
+        report_behind(r, why.msg);
+    }
+    r->lag_messages = lag.messages;
+    r->lag_ns = lag.ns;
+}
+
+static void report_jump(void *reader, int32_t partition, int64_t from, int64_t to)
+{
+    struct kap_kafka_reader *r = reader;
+    r->lost += KAP_MAX(to - from, 0);
+    kap_log(KAP_LOG_ERROR, "kafka", to > from ? "messages have expired unread" : "a partition has become shorter",
+            kap_kv_s("input", r->name), kap_kv_i("partition", partition), kap_kv_i("offset", from),
+            kap_kv_i("continues_at", to));
+    if (to > from)
+        kap_problem_raise(KAP_PROBLEM_MESSAGES_LOST, kap_str(r->name),
+                          "%lld messages of the Kafka input %s have expired unread, the latest %lld in partition %d",
+                          (long long)r->lost, r->name, (long long)(to - from), partition);
+    else
+        kap_problem_raise(
+            KAP_PROBLEM_MESSAGES_LOST, kap_str(r->name),
+            "the Kafka input %s may lack messages: partition %d was read up to offset %lld, and now ends at %lld",
+            r->name, partition, (long long)from, (long long)to);
+}
+
+/* The text of the problem is for all readers, so only the log has the line. */
+static void report_skipped(struct kap_kafka_reader *r, const struct kap_kafka_message *m, int64_t count,
+                           struct kap_str line, const char *why)
+{
+    r->skipped += count;
+    kap_log_often(KAP_LOG_WARN, "kafka", "skipped bad input", kap_kv_s("input", r->name),
+                  kap_kv_i("partition", m->partition), kap_kv_i("offset", m->offset), kap_kv_i("messages", count),
+                  kap_kv_s("err", why), kap_kv_n("line", kap_strn(line.p, KAP_MIN(line.n, (size_t)SHOWN_BYTES))));
+    kap_problem_raise(
+        KAP_PROBLEM_MESSAGES_SKIPPED, kap_str(r->name),
+        "the Kafka input %s skips bad messages, the latest at offset %lld of partition %d: the log has the reason",
+        r->name, (long long)m->offset, m->partition);
+}
+
+void kap_kafka_reader_write_stats(const struct kap_kafka_reader *r, struct kap_stat_writer *w)
+{
+    const char *const tags[] = { "input", r->name, NULL };
+    kap_stat_begin(w, "kapacitor_kafka_input", tags);
+    kap_stat(w, KAP_STAT_GAUGE, "reading", r->is_reading);
+    kap_stat(w, KAP_STAT_COUNTER, "messages", r->messages);
+    kap_stat(w, KAP_STAT_COUNTER, "messages_skipped", r->skipped);
+    kap_stat(w, KAP_STAT_COUNTER, "messages_lost", r->lost);
+    kap_stat(w, KAP_STAT_GAUGE, "lag_messages", r->lag_messages);
+    kap_stat(w, KAP_STAT_GAUGE, "lag_seconds", r->lag_ns / KAP_S);
+    kap_stat(w, KAP_STAT_GAUGE, "commit_timestamp_seconds", r->committed_ns / KAP_S);
+    kap_stat_end(w);
+}
+
+/* ---- offsets ---- */
+
+/* The result points into `list`. */
+static struct kap_str find_logged_offsets(const struct kap_kafka_reader *r, struct kap_buf *list)
+{
+    if (r->opts.log)
+        kap_input_log_copy_bookmarks(r->opts.log, list);
+    return kap_bookmarks_find(kap_buf_str(list), kap_str(r->bookmark_name));
+}
+
+/* The tasks have all messages that were taken. Offsets also move without points: at the start, and past bad or expired messages. */
+static void note_offsets(struct kap_kafka_reader *r)
+{
+    static const struct kap_line_batch no_points;
+    KAP_AUTO_BUF struct kap_buf bookmark = { 0 };
+    kap_buf_reset(&r->counted);
+    kap_consumer_write_offsets(r->consumer, &r->counted);
+    r->counted_ns = kap_clock_mono(&kap_clock_system);
+    kap_bookmark_write(&bookmark, kap_str(r->bookmark_name), kap_buf_str(&r->counted));
+    if (r->opts.log && r->opts.is_leading(r->opts.ctx))
+        kap_input_log_add_bookmark(r->opts.log, kap_buf_str(&bookmark), 0, &no_points, false, NULL);
+}
+
+static enum kap_status commit_synced_offsets(struct kap_kafka_reader *r, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf list = { 0 };
+    const struct kap_str offsets = find_logged_offsets(r, &list);
+    if (!r->opts.log || !kap_input_log_sync_bookmarks(r->opts.log))
+        return kap_fail(err, KAP_EIO, "the input log cannot be written");
+    if (kap_is_shadow())
+        return KAP_OK;
+    KAP_TRY(kap_consumer_commit_offsets(r->consumer, offsets, err));
+    r->committed_ns = kap_clock_wall(&kap_clock_system);
+    return KAP_OK;
+}
+
+/* The problem is raised first, so that it also shows a sync that hangs. */
+static int64_t commit_offsets(void *reader)
+{
+    struct kap_kafka_reader *r = reader;
+    const struct kap_str name = kap_str(r->name);
+    struct kap_error err;
+    if (!kap_problem_is_open(KAP_PROBLEM_OFFSETS_UNCOMMITTED, name))
+        kap_problem_raise(KAP_PROBLEM_OFFSETS_UNCOMMITTED, name,
+                          "the Kafka input %s commits no offsets: the disk is slow", r->name);
+    if (commit_synced_offsets(r, &err) == KAP_OK)
+        kap_problem_end(KAP_PROBLEM_OFFSETS_UNCOMMITTED, name);
+    else
+        kap_problem_raise(KAP_PROBLEM_OFFSETS_UNCOMMITTED, name, "the Kafka input %s commits no offsets: %s", r->name,
+                          err.msg);
+    return COMMIT_NS;
+}
+
+/* ---- batches ---- */
+
+struct batch {
+    struct kap_kafka_reader *reader;
+    struct kap_input *points; /* NULL: there are none */
+    struct kap_kafka_message first, latest;
+    int64_t messages;
+    size_t bytes;
+    struct kap_error fault; /* of the first bad line in the latest message */
+    struct kap_str bad_line;
+};
+
+static bool is_full(const struct batch *b)
+{
+    return b->messages >= BATCH_MESSAGES || b->bytes >= BATCH_BYTES;
+}
+
+static uint64_t identify_message(const struct kap_kafka_reader *r, const struct kap_kafka_message *m)
+{
+    return r->name_hash ^ (uint64_t)m->partition << 48 ^ (uint64_t)m->offset;
+}
+
+/* The parser holds a lock under which nothing may be logged. */
+static void skip_line(void *batch, size_t number, struct kap_str line, const char *why)
+{
+    struct batch *b = batch;
+    if (b->fault.status != KAP_OK)
+        return;
+    (void)kap_fail(&b->fault, KAP_EINVAL, "%s", why);
+    b->bad_line = line;
+}
+
+static void parse_message(struct batch *b)
+{
+    KAP_WORK_ON(work, KAP_WORK_ENTRY, { b->reader->opts.config->database }, identify_message(b->reader, &b->latest));
+    struct kap_str text = b->latest.text;
+    b->messages++;
+    b->bytes += text.n;
+    b->fault.status = KAP_OK;
+    if (text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0)
+        text = kap_strn(text.p + 3, text.n - 3);
+    if (kap_is_quarantined(&work))
+        skip_line(b, 0, text, KAP_QUARANTINED);
+    else
+        kap_input_add_message(b->points, text, b->latest.time_ns);
+    if (b->fault.status != KAP_OK)
+        report_skipped(b->reader, &b->latest, 1, b->bad_line, b->fault.msg);
+}
+
+static enum kap_status read_batch(struct batch *b, struct kap_error *err)
+{
+    const struct kap_kafka_reader *r = b->reader;
+    const struct kap_write w = {
+        .db = r->opts.config->database, .rp = r->opts.rp, .is_ordered = true, .bad_line = skip_line, .bad_line_ctx = b
+    };
+    size_t n = 0;
+    if (!kap_consumer_take_message(r->consumer, &b->first))
+        return KAP_OK;
+    b->latest = b->first;
+    b->points = kap_engine_parse_pieces(r->opts.engine, &w);
+    if (!b->points)
+        return kap_fail(err, KAP_ELIMIT, "too many databases and retention policies");
+    do
+        parse_message(b);
+    while (!is_full(b) && kap_consumer_take_message(r->consumer, &b->latest));
+    (void)kap_input_end(&b->points, &n, NULL);
+    if (n == 0)
+        kap_input_free(KAP_STEAL(b->points));
+    return KAP_OK;
+}
+
+/* Takes the points. */
+static enum kap_status send_batch(struct batch *b, struct kap_error *err)
+{
+    struct kap_kafka_reader *r = b->reader;
+    KAP_AUTO_BUF struct kap_buf offsets = { 0 }, bookmark = { 0 };
+    kap_consumer_write_offsets(r->consumer, &offsets);
+    kap_bookmark_write(&bookmark, kap_str(r->bookmark_name), kap_buf_str(&offsets));
+    while (!r->is_stopping && !kap_engine_has_room(r->opts.engine, b->points, NULL, NULL)) {
+        kap_sleep(ROOM_NS);
+        report_lag(r);
+    }
+    const enum kap_status st = r->opts.send(r->opts.ctx, b->points, kap_buf_str(&bookmark),
+                                            ~identify_message(r, &b->first), err);
+    if (st != KAP_EINVAL && st != KAP_ELIMIT)
+        return st;
+    report_skipped(r, &b->first, b->messages, KAP_STR(""), err->msg);
+    return KAP_OK;
+}
+
+/* ---- the consumer ---- */
+
+static const void *find_section(const struct kap_kafka_reader *r)
+{
+    size_t n;
+    const void *sections = kap_config_elements(kap_overrides_config(r->opts.overrides), "kafka", &n);
+    return kap_kafka_find_section(sections, n, r->opts.config->cluster);
+}
+
+/* An override of any section moves all of them. */
+static bool has_section_changed(struct kap_kafka_reader *r)
+{
+    KAP_AUTO_BUF struct kap_buf before = { 0 }, now = { 0 };
+    const void *section = find_section(r);
+    if (!section || section == r->section)
+        return !section;
+    kap_kafka_describe_section(r->section, &before);
+    kap_kafka_describe_section(section, &now);
+    r->section = section;
+    return !kap_str_eq(kap_buf_str(&before), kap_buf_str(&now));
+}
+
+static bool have_partitions_changed(const struct kap_kafka_reader *r)
+{
+    return r->consumer && kap_consumer_count_partitions(r->consumer) != r->partitions;
+}
+
+static void close_consumer(struct kap_kafka_reader *r)
+{
+    if (!r->consumer)
+        return;
+    if (kap_timer_stop(&r->committer) && !kap_problem_is_open(KAP_PROBLEM_OFFSETS_UNCOMMITTED, kap_str(r->name)) &&
+        !kap_problem_is_open(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name)))
+        (void)commit_offsets(r);
+    kap_problem_end(KAP_PROBLEM_OFFSETS_UNCOMMITTED, kap_str(r->name));
+    r->is_reading = false;
+    r->lag_messages = r->lag_ns = 0;
+    r->partitions = kap_consumer_count_partitions(r->consumer);
+    kap_consumer_free(KAP_STEAL(r->consumer));
+}
+
+static enum kap_status open_consumer(struct kap_kafka_reader *r, struct kap_error *err)
+{
+    r->section = find_section(r);
+    if (!r->section)
+        return kap_fail(err, KAP_EINVAL, "no enabled [[kafka]] section has the id \"%s\"", r->opts.config->cluster.p);
+    const struct kap_consumer_options opts = { r->opts.config, r->section, r->partitions, report_jump, r };
+    return kap_consumer_new(&opts, &r->consumer, err);
+}
+
+static enum kap_status start_consumer(struct kap_kafka_reader *r, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf list = { 0 };
+    if (!r->consumer)
+        KAP_TRY(open_consumer(r, err));
+    if (kap_clock_mono(&kap_clock_system) - r->counted_ns > COUNTED_NS)
+        kap_buf_reset(&r->counted);
+    KAP_TRY(kap_consumer_start(r->consumer, find_logged_offsets(r, &list), kap_buf_str(&r->counted), err));
+    note_offsets(r);
+    kap_timer_start(&r->committer, "kafka commit", commit_offsets, r, 0);
+    r->is_reading = true;
+    kap_log(KAP_LOG_INFO, "kafka", "reading", kap_kv_s("input", r->name), kap_kv_i("partitions", r->partitions),
+            kap_kv_i("cell", r->opts.config->cell), kap_kv_i("cells", r->opts.config->cells));
+    return KAP_OK;
+}
+
+/* Returns the pause until the next call. */
+static int64_t read_as_leader(struct kap_kafka_reader *r)
+{
+    struct batch b = { r };
+    struct kap_error err;
+    if (have_partitions_changed(r) || (r->consumer && has_section_changed(r)))
+        close_consumer(r);
+    if (!r->is_reading && start_consumer(r, &err) != KAP_OK) {
+        report_behind(r, err.msg);
+        return have_partitions_changed(r) ? 0 : RETRY_NS;
+    }
+    kap_consumer_poll_partitions(r->consumer);
+    report_lag(r);
+    if (read_batch(&b, &err) != KAP_OK || (b.points && send_batch(&b, &err) != KAP_OK)) {
+        report_behind(r, err.msg);
+        close_consumer(r); /* The next one continues at the bookmark, whether or not the cluster has this batch. */
+        return RETRY_NS;
+    }
+    note_offsets(r);
+    r->messages += b.messages;
+    return is_full(&b) && !(r->opts.log && kap_input_log_is_congested(r->opts.log)) ? 0 : GATHER_NS;
+}
+
+static void *read_topic(void *reader)
+{
+    struct kap_kafka_reader *r = reader;
+    while (!r->is_stopping) {
+        int64_t pause_ns = GATHER_NS;
+        if (r->opts.is_leading(r->opts.ctx)) {
+            pause_ns = read_as_leader(r);
+        } else {
+            close_consumer(r);
+            kap_problem_end(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name));
+        }
+        for (; pause_ns > 0 && !r->is_stopping; pause_ns -= GATHER_NS)
+            kap_sleep(GATHER_NS);
+    }
+    close_consumer(r);
+    return NULL;
+}
+
+/* ---- life ---- */
+
+enum kap_status kap_kafka_reader_new(const struct kap_kafka_reader_options *opts, struct kap_kafka_reader **ret,
+                                     struct kap_error *err)
+{
+    struct kap_kafka_reader *r = KAP_NEW(struct kap_kafka_reader);
+    r->opts = *opts;
+    r->name = kap_kafka_input_make_name(opts->config);
+    r->name_hash = kap_str_hash(kap_str(r->name));
+    r->bookmark_name = kap_asprintf("%s %s", r->name, opts->config->group.p);
+    r->runs = kap_thread_start(&r->thread, "kafka input", read_topic, r) == 0;
+    if (!r->runs) {
+        kap_kafka_reader_free(r);
+        return kap_fail(err, KAP_ELIMIT, "cannot start a thread");
+    }
+    *ret = r;
+    return KAP_OK;
+}
+
+void kap_kafka_reader_begin_stop(struct kap_kafka_reader *r)
+{
+    r->is_stopping = true;
+}
+
+void kap_kafka_reader_stop(struct kap_kafka_reader *r)
+{
+    r->is_stopping = true;
+    if (r->runs)
+        kap_thread_join(r->thread);
+    r->runs = false;
+}
+
+void kap_kafka_reader_free(struct kap_kafka_reader *r)
+{
+    kap_kafka_reader_stop(r);
+    kap_buf_done(&r->counted);
+    kap_free(r->bookmark_name);
+    kap_free(r->name);
+    kap_free(r);
+}

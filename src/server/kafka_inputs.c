@@ -1,0 +1,163 @@
+/* The Kafka inputs of the server: see kafka_inputs.h. */
+#include "server/kafka_inputs.h"
+
+#include "base/mem.h"
+#include "base/thread.h"
+#include "cluster/input/writes.h"
+#include "cluster/membership/cluster.h"
+#include "cluster/membership/cluster_api.h"
+#include "config/section_input.h"
+#include "inputs/kafka/reader.h"
+#include "stream/engine/messages.h"
+#include "stream/engine/notices.h"
+
+static enum kap_status check_input(const struct kap_config *config, const struct kap_kafka_input_config *all, size_t i,
+                                   struct kap_error *err)
+{
+    if (kap_config_input_bytes(kap_config_section(config, "input")) == 0)
+        return kap_fail(err, KAP_EINVAL,
+                        "[[kafka-input]] stores its offsets in the input log, so [input] size must not be 0");
+    for (size_t k = 0; k < i; k++)
+        if (all[k].enabled && kap_str_eq(all[k].cluster, all[i].cluster) && kap_str_eq(all[k].topic, all[i].topic))
+            return kap_fail(err, KAP_EINVAL, "two [[kafka-input]] sections read the topic \"%s\"", all[i].topic.p);
+#ifdef KAP_WITH_KAFKA
+    return KAP_OK;
+#else
+    return kap_fail(err, KAP_EINVAL, "[[kafka-input]]: this server was built without librdkafka");
+#endif
+}
+
+enum kap_status kap_kafka_inputs_announce(const struct kap_config *config, struct kap_engine *engine,
+                                          struct kap_error *err)
+{
+    size_t n;
+    const struct kap_kafka_input_config *sections = kap_config_elements(config, "kafka-input", &n);
+    for (size_t i = 0; i < n; i++) {
+        if (!sections[i].enabled)
+            continue;
+        KAP_TRY(check_input(config, sections, i, err));
+        KAP_AUTO_FREE char *name = kap_kafka_input_make_name(&sections[i]);
+        kap_engine_expect_input(engine, sections[i].database, kap_str(name));
+    }
+    return KAP_OK;
+}
+
+#ifdef KAP_WITH_KAFKA
+
+struct kap_kafka_inputs {
+    const struct kap_inputs_options *opt;
+    struct kap_kafka_reader **readers;
+    size_t n;
+};
+
+static bool is_leading(void *inputs)
+{
+    const struct kap_inputs_options *o = ((const struct kap_kafka_inputs *)inputs)->opt;
+    return *o->has_set_up && kap_cluster_standing(o->cluster, NULL) == KAP_CLUSTER_WORKS &&
+           kap_order_is_leading(o->order);
+}
+
+struct result {
+    sem_t is_known;
+    enum kap_status status;
+    const char *why;
+};
+
+static void set_result(void *result, enum kap_status status, const char *why)
+{
+    struct result *r = result;
+    r->status = status;
+    r->why = status == KAP_ETIMEOUT ? "this member does not reach the others, or their tasks are behind" : why;
+    sem_post(&r->is_known);
+}
+
+static enum kap_status send_points(void *inputs, struct kap_input *in, struct kap_str bookmark, uint64_t identity,
+                                   struct kap_error *err)
+{
+    struct kap_order *order = ((const struct kap_kafka_inputs *)inputs)->opt->order;
+    if (!kap_order_has_members(order)) {
+        kap_input_set_bookmark(in, bookmark);
+        kap_input_apply_alone(in);
+        return KAP_OK;
+    }
+    struct result r = { .status = KAP_OK };
+    sem_init(&r.is_known, 0, 0);
+    kap_order_send_messages(order, in, &(struct kap_order_messages){ bookmark, identity }, set_result, &r);
+    kap_sem_wait(&r.is_known);
+    sem_destroy(&r.is_known);
+    return r.status == KAP_OK ? KAP_OK : kap_fail(err, r.status, "%s", r.why);
+}
+
+enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, struct kap_kafka_inputs **ret,
+                                     struct kap_error *err)
+{
+    size_t n;
+    const struct kap_kafka_input_config *sections = kap_config_elements(options->config, "kafka-input", &n);
+    struct kap_kafka_inputs *all = *ret = KAP_NEW(struct kap_kafka_inputs);
+    all->opt = options;
+    all->readers = KAP_ARRAY(struct kap_kafka_reader *, n + 1);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_kafka_input_config *c = &sections[i];
+        const struct kap_kafka_reader_options o = { .config = c,
+                                                    .rp = c->retention_policy.n ? c->retention_policy
+                                                                                : options->default_rp,
+                                                    .overrides = options->overrides,
+                                                    .engine = options->engine,
+                                                    .log = options->log,
+                                                    .ctx = all,
+                                                    .is_leading = is_leading,
+                                                    .send = send_points };
+        if (!c->enabled)
+            continue;
+        KAP_TRY(kap_kafka_reader_new(&o, &all->readers[all->n], err));
+        all->n++;
+    }
+    return KAP_OK;
+}
+
+void kap_kafka_inputs_stop(struct kap_kafka_inputs *all)
+{
+    for (size_t i = 0; i < all->n; i++)
+        kap_kafka_reader_begin_stop(all->readers[i]);
+    for (size_t i = 0; i < all->n; i++)
+        kap_kafka_reader_stop(all->readers[i]);
+}
+
+void kap_kafka_inputs_free(struct kap_kafka_inputs *all)
+{
+    if (!all)
+        return;
+    for (size_t i = 0; i < all->n; i++)
+        kap_kafka_reader_free(all->readers[i]);
+    kap_free((void *)all->readers);
+    kap_free(all);
+}
+
+void kap_kafka_inputs_write_stats(const struct kap_kafka_inputs *all, struct kap_stat_writer *w)
+{
+    for (size_t i = 0; i < all->n; i++)
+        kap_kafka_reader_write_stats(all->readers[i], w);
+}
+
+#else /* kap_kafka_inputs_announce() has refused all sections. */
+
+enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, struct kap_kafka_inputs **ret,
+                                     struct kap_error *err)
+{
+    *ret = NULL;
+    return KAP_OK;
+}
+
+void kap_kafka_inputs_stop(struct kap_kafka_inputs *all)
+{
+}
+
+void kap_kafka_inputs_free(struct kap_kafka_inputs *all)
+{
+}
+
+void kap_kafka_inputs_write_stats(const struct kap_kafka_inputs *all, struct kap_stat_writer *w)
+{
+}
+
+#endif

@@ -1,0 +1,82 @@
+/* The order and the lag of Kafka's partitions, with a given clock. */
+#include "seeded.h"
+
+#include "inputs/kafka/offsets.h"
+#include "inputs/kafka/partitions.h"
+
+#define NOW_NS (1000 * KAP_S)
+enum { PARTITIONS = 5, MESSAGES = 50 };
+
+static void check_merge(struct kap_random *r)
+{
+    struct kap_partition v[PARTITIONS] = { 0 };
+    int64_t latest_ns = 0;
+    for (size_t i = 0; i < PARTITIONS; i++)
+        kap_partition_note_probe(&v[i], (struct kap_probe){ MESSAGES, NOW_NS });
+    for (int left = PARTITIONS * MESSAGES; left > 0;) {
+        struct kap_partition *p = &v[kap_random_below(r, PARTITIONS)];
+        if (!p->has_head && p->next < MESSAGES)
+            kap_partition_set_head(p, p->head_ns + (int64_t)kap_random_below(r, 100), NOW_NS);
+        p = kap_partitions_choose_next(v, PARTITIONS, NOW_NS);
+        if (!p)
+            continue;
+        assert_true(p->head_ns >= latest_ns);
+        latest_ns = p->head_ns;
+        p->has_head = false;
+        p->next++;
+        left--;
+    }
+}
+
+TEST(messages_are_merged_by_time_however_they_arrive)
+{
+    for_seeds(20, check_merge);
+}
+
+TEST(an_unreachable_partition_holds_up_the_others_only_for_a_while)
+{
+    struct kap_partition v[2] = { 0 };
+    const int64_t silent_ns = NOW_NS + KAP_PARTITION_SILENT_NS;
+    kap_partition_note_probe(&v[1], (struct kap_probe){ 0, NOW_NS });
+    kap_partition_set_head(v, 1, NOW_NS);
+    assert_ptr_equal(kap_partitions_choose_next(v, 2, NOW_NS), v);
+    assert_null(kap_partitions_choose_next(v, 2, silent_ns));
+    assert_ptr_equal(kap_partitions_choose_next(v, 2, silent_ns + KAP_PARTITION_WAIT_NS), v);
+    assert_false(kap_partition_is_current(&v[1], silent_ns));
+}
+
+TEST(a_message_from_the_future_does_not_hold_up_its_partition)
+{
+    struct kap_partition v[2] = { 0 };
+    kap_partition_set_head(&v[0], 7, NOW_NS);
+    kap_partition_set_head(&v[1], 5, NOW_NS);
+    kap_partition_set_head(&v[1], 2 * NOW_NS, NOW_NS);
+    assert_ptr_equal(kap_partitions_choose_next(v, 2, NOW_NS), &v[1]);
+}
+
+TEST(a_partition_is_current_while_it_reaches_the_ends_of_recent_probes)
+{
+    struct kap_partition p = { 0 };
+    for (int64_t s = 0; s < 60; s++) { /* The reader is one second behind, and stalls from 30 to 50. */
+        if (s <= 30 || s >= 50)
+            p.next = s;
+        kap_partition_note_probe(&p, (struct kap_probe){ s + 1, NOW_NS + s * KAP_S });
+        assert_int_equal(kap_partition_is_current(&p, NOW_NS + s * KAP_S), (s > 0 && s < 39) || s > 50);
+    }
+}
+
+TEST(a_cut_list_of_offsets_lacks_its_last_partition)
+{
+    KAP_AUTO_BUF struct kap_buf offsets = { 0 };
+    kap_offsets_add(&offsets, 4, 0);
+    kap_offsets_add(&offsets, 0, INT64_MAX);
+    for (size_t n = 2; n <= offsets.n; n++) {
+        assert_true(kap_offsets_find(kap_strn(offsets.p, n), 4) == 0);
+        assert_true(kap_offsets_find(kap_strn(offsets.p, n), 0) == (n == offsets.n ? INT64_MAX : -1));
+    }
+}
+
+int main(void)
+{
+    return run_all_tests(NULL, NULL);
+}
