@@ -1,0 +1,3 @@
+template-id: cpu_sums
+vars:
+  cell: {type: string, value: '0'}

@@ -1,0 +1,4 @@
+topic: ops
+id: pager
+kind: post
+options: {url: 'http://pager/alerts'}
