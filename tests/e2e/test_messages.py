@@ -78,6 +78,7 @@ class Texts(WithService):
         m.post('/oncall/people', {'id': 'ann', 'contacts': [MAIL]})
         m.post('/oncall/schedules', {'id': 'ops', 'rotations': [{'people': ['ann']}]})
         m.post('/alerts/topics/ops/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'ops'}})
+        m.post('/alerts/topics/ops/handlers', {'id': 'titled', 'title': 'It is {{ .Status }}', 'match': "taskName() == 'bare'", **MAIL})
         self.define([m], 'bare', f"|default().tag('runbook', 'http://127.0.0.1/a b'){rule}.post('{self.service.url}')")
         self.define([m], 'message', rule + ".message('{{ .ID }} is {{ .Level }}')")
         self.define([m], 'details', rule + ".details('{{ json . }}')")
@@ -87,7 +88,8 @@ class Texts(WithService):
                          f'Since: {time.strftime("%a %-d %b %H:%M %Z", time.localtime(self.start_s))}\n\n'
                          'Tags:\n  host: a\n\nRunbook: http://127.0.0.1/a%20b')
         self.assertIn('<a href="http://127.0.0.1/a%20b"', html)
-        self.assertIn('Value: v is 97.5\n', self.mailbox.read('message is CRITICAL')[0])
+        for subject in 'message is CRITICAL', 'It is firing':
+            self.assertIn('Value: v is 97.5\n', self.mailbox.read(subject)[0])
         self.assertEqual(self.read_chat('message'), 'message is CRITICAL')
         self.assertEqual(json.loads(self.mailbox.read('CRITICAL: details, v is 97.5')[0])['Fields'], {'v': 97.5})
         posted, = wait_for('the program', lambda: [b for b in self.bodies if 'details' in b])

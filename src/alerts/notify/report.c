@@ -1,6 +1,7 @@
 /* Decides which texts of an event no user has written, and collects the facts that replace them. */
 #include "alerts/notify/report.h"
 
+#include "alerts/notify/group_data.h"
 #include "base/gotime.h"
 #include "base/html.h"
 #include "base/mem.h"
@@ -42,7 +43,7 @@ static bool is_closed(const struct kap_event *ev)
 /* With details('') a script asks for nothing but the message. */
 static unsigned find_default_parts(const struct kap_handler_env *env, const struct kap_event *ev)
 {
-    if (env->links.is_summary || ev->group_data)
+    if (env->links.is_summary)
         return 0;
     if (kap_event_has_labels(ev))
         return KAP_REPORT_MESSAGE | KAP_REPORT_DETAILS;
@@ -187,6 +188,8 @@ struct kap_report kap_report_make(const struct kap_handler_env *env, const struc
 {
     struct kap_rule_facts rule = { 0 };
     parts &= find_default_parts(env, ev);
+    if (ev->group_data) /* A handler with only a `title` has no body for its mail. */
+        parts &= ev->group_data->text.n ? 0 : KAP_REPORT_DETAILS;
     if (parts && !kap_event_has_labels(ev))
         env->find_rule_facts(env->ctx, ev, arena, &rule);
     parts &= (rule.has_message ? 0 : KAP_REPORT_MESSAGE) | (rule.has_details ? 0 : KAP_REPORT_DETAILS);
