@@ -222,7 +222,7 @@ static int delete_objects(struct kap_client *c, const struct kap_command *self, 
 
 const struct kap_command kap_change_commands[] = {
     { "enable", "Enable tasks and start them on live data.", "TASK-ID-OR-PATTERN...", NULL, change, "<tasks>" },
-    { "disable", "Stop tasks.", "TASK-ID-OR-PATTERN...", NULL, change, "<tasks>" },
+    { "disable", "Disable tasks: they stop running.", "TASK-ID-OR-PATTERN...", NULL, change, "<tasks>" },
     { "reload", "Restart tasks with their current definition.", "TASK-ID-OR-PATTERN...", NULL, change, "<tasks>" },
     { "delete", "Delete tasks, templates, recordings, replays, topics or topic handlers.",
       "tasks|templates|recordings|replays|topics ID-OR-PATTERN...\n       kapacitor delete topic-handlers TOPIC "

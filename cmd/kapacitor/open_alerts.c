@@ -13,8 +13,8 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "for", &lasts, "With ack: the escalation begins again after this time. Default: never." },
     { KAP_FLAG_STRING, "note", &note, "With ack: a note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
-      "With list: unacknowledged (or free), acknowledged (or taken), silenced or ended, separated by commas. Default: "
-      "free,taken." },
+      "With list: unacknowledged, acknowledged, silenced or ended, separated by commas. Default: "
+      "the first two." },
     { KAP_FLAG_STRING, "at", &at, "With why: the state at this time (UTC), such as 03:05. Default: now." },
     { KAP_FLAG_STRING, "last", &last,
       "With report: the time that it covers. Default: 12h. With incidents: also those that ended in this time." },
@@ -257,7 +257,7 @@ static int alerts(struct kap_client *c, const struct kap_command *self, char **a
         return list(c, args + 1, n - 1);
     if (n > 1 && (strcmp(args[0], "ack") == 0 || strcmp(args[0], "take") == 0))
         return change(c, self, "/alerts/take", args + 1, n - 1);
-    if (n > 1 && strcmp(args[0], "release") == 0)
+    if (n > 1 && (strcmp(args[0], "unack") == 0 || strcmp(args[0], "release") == 0))
         return change(c, self, "/alerts/release", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "escalate") == 0)
         return change(c, self, "/alerts/escalate", args + 1, n - 1);
@@ -273,20 +273,20 @@ static int alerts(struct kap_client *c, const struct kap_command *self, char **a
         return kap_alerts_report(c, last);
     if (n == 1 && strcmp(args[0], "incidents") == 0)
         return kap_alerts_incidents(c, last);
-    return kap_command_misused(self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'release', "
+    return kap_command_misused(self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'unack', "
                                      "'escalate', 'end' or 'why' with alerts, or 'route' with a topic");
 }
 
 const struct kap_command kap_open_alert_commands[] = {
     { "alerts", "List, acknowledge, end and explain open alerts.",
-      "list [options] [FILTER...]\n       kapacitor alerts ack|take [-by NAME | -to PERSON] [-for DURATION] [-note "
+      "list [options] [FILTER...]\n       kapacitor alerts ack [-by NAME | -to PERSON] [-for DURATION] [-note "
       "TEXT] TOPIC/ID...\n       "
       "kapacitor "
-      "alerts release|escalate|end "
+      "alerts unack|escalate|end "
       "TOPIC/ID...\n       kapacitor alerts why [-at TIME] TOPIC/ID\n       kapacitor alerts route TOPIC "
       "[TAG=VALUE...] [level=LEVEL] [task=ID]\n       kapacitor alerts incidents [-last "
       "DURATION]\n       kapacitor alerts report [-last DURATION]\n       kapacitor alerts end-links\n\n       "
       "kapacitor alerts list host=db-* level=critical",
-      flags, alerts, "list ack take release escalate end why route incidents report end-links" },
+      flags, alerts, "list ack unack escalate end why route incidents report end-links" },
     { 0 },
 };

@@ -154,7 +154,8 @@ static enum kap_status read_query(const struct kap_alert_query *q, struct alert_
     s->task = q->task;
     s->topic = q->topic;
     if (!read_list(q->state, read_state, one_fold ? ALL : 1U << KAP_ALERT_FREE | 1U << KAP_ALERT_TAKEN, &s->states))
-        return kap_fail(err, KAP_EINVAL, "state: a list of free, taken, ended and silenced, not \"%.*s\"",
+        return kap_fail(err, KAP_EINVAL,
+                        "state: a list of unacknowledged, acknowledged, ended and silenced, not \"%.*s\"",
                         KAP_STR_ARG(q->state));
     if (!read_list(q->level, read_level, ALL, &s->levels))
         return kap_fail(err, KAP_EINVAL, "level: a list of INFO, WARNING and CRITICAL, not \"%.*s\"",

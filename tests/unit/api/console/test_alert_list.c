@@ -183,7 +183,7 @@ TEST(the_worst_and_newest_come_first)
     struct kap_error err;
     const struct kap_alert_query bad = { .state = KAP_STR("open") };
     FAILS(kap_alert_list(&api, &bad, arena, &l, &err), &err,
-          "state: a list of free, taken, ended and silenced, not \"open\"");
+          "state: a list of unacknowledged, acknowledged, ended and silenced, not \"open\"");
 }
 
 TEST(silences_and_people_sort_them)
