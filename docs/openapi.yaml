@@ -1432,7 +1432,7 @@ paths:
       parameters:
       - {name: filter, in: query, schema: {type: string}, description: 'Words that must all fit: tag=pattern, tag!=pattern,
           tag=~regex, tag!~regex, the same with task, topic, level and event, or text.'}
-      - {name: state, in: query, schema: {type: string, default: 'free,taken'}, description: 'A list of free, taken, silenced
+      - {name: state, in: query, schema: {type: string, default: 'unacknowledged,acknowledged'}, description: 'A list of unacknowledged (free), acknowledged (taken), silenced
           and ended (OK again within the last hour).'}
       - {name: level, in: query, schema: {type: string}, description: 'A list of levels.'}
       - {name: task, in: query, schema: {type: string}, description: A pattern.}
@@ -1588,6 +1588,43 @@ paths:
                   kinds:
                     type: array
                     items: {$ref: '#/components/schemas/HandlerKind'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/receivers:
+    get:
+      operationId: listReceivers
+      tags: [alerts]
+      summary: List all handlers and contacts with their conditions and destinations.
+      responses:
+        '200':
+          description: 'Users who may not see options do not get section, element and to.'
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [receivers]
+                properties:
+                  receivers:
+                    type: array
+                    items:
+                      type: object
+                      required: [topic, handler, kind, match]
+                      properties:
+                        topic: {type: string, description: Empty for a contact.}
+                        handler: {type: string}
+                        kind: {type: string}
+                        match: {type: string}
+                        hours: {type: array, items: {type: string}}
+                        zone: {type: string}
+                        repeat: {type: integer, description: Nanoseconds.}
+                        deliver: {type: string}
+                        always-end: {type: boolean}
+                        fallback: {type: boolean}
+                        ignore-silences: {type: boolean}
+                        group: {$ref: '#/components/schemas/HandlerGroup'}
+                        section: {type: string, description: The section of the configuration that it uses.}
+                        element: {type: string, description: 'The element of that section, if it names one.'}
+                        to: {type: array, items: {type: string}, description: 'Channels, recipients, hosts, topics or a schedule; no secrets.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/test/{topic}/{handler}:
@@ -2073,10 +2110,11 @@ paths:
                           type: array
                           items:
                             type: object
-                            required: [notify, names, after-seconds]
+                            required: [notify, names, people, after-seconds]
                             properties:
                               notify: {type: string, enum: [on-call, next, everybody, people, schedule]}
                               names: {type: array, items: {type: string}, description: 'The people, or the other schedule.'}
+                              people: {type: array, items: {type: string}, description: Whom the step would notify now.}
                               after-seconds: {type: number}
                         overrides:
                           type: array
@@ -3536,6 +3574,7 @@ paths:
       tags: [cluster]
       summary: Show the cluster's log, newest lines first.
       parameters:
+      - {name: events, in: query, schema: {type: boolean}, description: 'Only members that join, leave, fail or lead, and warnings and errors.'}
       - {name: offset, in: query, schema: {type: integer, default: 0}}
       - {name: limit, in: query, schema: {type: integer, default: 50, maximum: 1000}}
       responses:

@@ -70,6 +70,8 @@ struct kap_duties oncall_overrides_of(const struct kap_oncall *o, struct kap_str
 
 /* steps.c */
 struct kap_schedules oncall_schedules(struct kap_oncall *o);
+/* The people whom each step notifies at that time. Owned. With the lock held. */
+struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns);
 /* The people on call after those who are on call at that time. With the lock held. */
 size_t oncall_next(const struct plan *p, struct kap_duties overrides, int64_t time_ns, int64_t *ret_from_ns,
                    struct kap_str ret[KAP_ON_CALL_PEOPLE]);

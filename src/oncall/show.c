@@ -147,13 +147,15 @@ static void overrides_json(const struct kap_oncall *o, struct kap_str schedule, 
     kap_json_array_end(j);
 }
 
-static void steps_json(const struct kap_schedule *s, struct kap_json *j)
+static void steps_json(const struct plan *p, int64_t now_ns, struct kap_json *j)
 {
     static const char *const names[] = { [KAP_STEP_ON_CALL] = "on-call",
                                          [KAP_STEP_NEXT] = "next",
                                          [KAP_STEP_EVERYBODY] = "everybody",
                                          [KAP_STEP_PEOPLE] = "people",
                                          [KAP_STEP_SCHEDULE] = "schedule" };
+    const struct kap_schedule *s = p->schedule;
+    struct kap_steps *resolved = oncall_resolve_steps(p, now_ns);
     kap_json_key(j, "steps");
     kap_json_array(j);
     for (size_t i = 0; i < s->nsteps; i++) {
@@ -164,10 +166,16 @@ static void steps_json(const struct kap_schedule *s, struct kap_json *j)
             people_json(j, "names", &step->schedule, 1);
         else
             people_json(j, "names", step->people.v, step->people.n);
+        kap_json_key(j, "people");
+        kap_json_array(j);
+        for (size_t k = 0; k < resolved->v[i].n; k++)
+            kap_json_str(j, resolved->v[i].v[k].id);
+        kap_json_array_end(j);
         kap_json_member_f64(j, "after-seconds", (double)step->after_ns / KAP_S);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
+    kap_steps_free(resolved);
 }
 
 static void schedule_json(const struct kap_oncall *o, const struct plan *p, int64_t now_ns, struct kap_json *j)
@@ -185,7 +193,7 @@ static void schedule_json(const struct kap_oncall *o, const struct plan *p, int6
     people_json(j, "next", people, n);
     if (n)
         kap_json_member_time(j, "until", from_ns);
-    steps_json(p->schedule, j);
+    steps_json(p, now_ns, j);
     overrides_json(o, p->schedule->id, now_ns, j);
     problems_json(o, p, overrides, now_ns, j);
     kap_json_object_end(j);

@@ -124,19 +124,25 @@ static bool names_the_same(const struct kap_step *a, const struct kap_step *b)
            (a->who != KAP_STEP_SCHEDULE || kap_str_eq(a->schedule, b->schedule));
 }
 
+struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns)
+{
+    struct kap_steps *ret = kap_steps_new();
+    ret->repeat_ns = p->schedule->repeat_ns;
+    for (size_t i = 0; i < p->schedule->nsteps; i++) {
+        struct adding a = { p->owner, ret, &ret->v[ret->n++] };
+        add_step(&a, p, &p->schedule->steps[i], now_ns);
+        for (size_t k = 0; k < i; k++)
+            a.to->repeats |= names_the_same(&p->schedule->steps[k], &p->schedule->steps[i]);
+    }
+    return ret;
+}
+
 static struct kap_steps *steps(void *ctx, struct kap_str schedule, int64_t now_ns)
 {
     struct kap_oncall *o = ctx;
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
-    struct kap_steps *ret = p ? kap_steps_new() : NULL;
-    for (size_t i = 0; p && i < p->schedule->nsteps; i++) {
-        struct adding a = { o, ret, &ret->v[ret->n++] };
-        add_step(&a, p, &p->schedule->steps[i], now_ns);
-        for (size_t k = 0; k < i; k++)
-            a.to->repeats |= names_the_same(&p->schedule->steps[k], &p->schedule->steps[i]);
-        ret->repeat_ns = p->schedule->repeat_ns;
-    }
+    struct kap_steps *ret = p ? oncall_resolve_steps(p, now_ns) : NULL;
     kap_unlock(&o->lock);
     return ret;
 }

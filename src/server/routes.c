@@ -43,6 +43,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_alert_route,
                                             kap_routes_answers,
                                             kap_routes_handler_kinds,
+                                            kap_routes_receivers,
                                             kap_routes_handler_test,
                                             kap_routes_session,
                                             kap_routes_changes,

@@ -552,7 +552,7 @@ class Description(WithServer):
                                 ('/alerts/events?fold=true', '/alerts/events'), ('/alerts/why/cpu/a', '/alerts/why/{topic}/{event}'),
                                 ('/alerts/incidents', '/alerts/incidents'), ('/alerts/report', '/alerts/report'),
                                 ('/alerts/kinds', '/alerts/kinds'), ('/activity', '/activity'), ('/watching?filter=host%3Da', '/watching'),
-                                ('/me', '/me'), ('/cluster/figures', '/cluster/figures'), ('/cluster/log', '/cluster/log'),
+                                ('/alerts/receivers', '/alerts/receivers'), ('/me', '/me'), ('/cluster/figures', '/cluster/figures'), ('/cluster/log', '/cluster/log'),
                                 ('/explain/cpu?event=a', '/explain/{task}'),
                                 ('/alerts/silences', '/alerts/silences'), ('/alerts/dead-letters', '/alerts/dead-letters'),
                                 ('/config', '/config'), ('/config/slack', '/config/{section}'),

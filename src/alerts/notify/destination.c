@@ -23,6 +23,12 @@ static bool is_among(const struct kap_prop *p, size_t n)
     return false;
 }
 
+bool kap_destination_has_option(const struct kap_prop *p)
+{
+    const bool passes_on = p->option && (strcmp(p->option, "schedule") == 0 || strcmp(p->option, "topics") == 0);
+    return passes_on || is_among(p, KAP_COUNT(addresses));
+}
+
 static const void *member_of(const void *options, const struct kap_prop *p)
 {
     return (const char *)options + p->offset;

@@ -11,6 +11,8 @@ void kap_destination_set(struct kap_handler *h, const json_t *given);
 /* The destination for an event. It differs from that of the handler if a routing key is a template. */
 struct kap_destination kap_destination_of(const struct kap_handler *h, const struct kap_event *ev,
                                           const struct kap_handler_env *env);
+/* Whether the option says who is notified, or where the event is passed on to. */
+bool kap_destination_has_option(const struct kap_prop *p);
 
 bool kap_destination_has_groups(const struct kap_sym *options); /* its incidents are those of groups */
 const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena *arena); /* "": it is damaged */

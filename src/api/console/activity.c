@@ -83,6 +83,12 @@ static enum trouble trouble_of(const struct row *r, int64_t now_ns, int64_t star
     return r->activity.alert_nodes && r->known.alerts == 0 && enabled_ns > NEVER_NS ? NEVER : NONE;
 }
 
+/* A task without data may be sound, such as a rule on error logs while there are no errors. */
+static bool cannot_alert(const struct row *r)
+{
+    return r->trouble == STOPPED || r->trouble == FAILING;
+}
+
 static void add_task(void *ctx, const struct kap_task_brief *b)
 {
     struct listing *l = ctx;
@@ -152,8 +158,8 @@ static const char *say(const struct row *r, const struct listing *l)
     case STOPPED: return r->error.n ? r->error.p : "It is enabled, and no member runs it.";
     case NO_DATA:
         if (quiet_ns(r, l->now_ns) == 0)
-            return "Nothing that it asks for has come since it started.";
-        return kap_arena_printf(l->arena, "Nothing that it asks for has come for %s.",
+            return "No matching point has arrived since it started.";
+        return kap_arena_printf(l->arena, "No matching point has arrived for %s.",
                                 span(quiet_ns(r, l->now_ns), l->arena));
     case NOISY:
         return kap_arena_printf(l->arena, "%u alerts and %u messages in 7 d, %u alerts were over within 5 min.",
@@ -170,7 +176,7 @@ static void write_trouble(struct kap_json *j, const struct row *r, const struct 
     kap_json_object(j);
     kap_json_member_str(j, "kind", kap_str(names[r->trouble]));
     kap_json_member_str(j, "text", kap_str(say(r, l)));
-    kap_json_member_bool(j, "cannot-alert", r->trouble <= NO_DATA);
+    kap_json_member_bool(j, "cannot-alert", cannot_alert(r));
     kap_json_object_end(j);
 }
 
@@ -219,7 +225,7 @@ static void write_look(struct kap_json *j, const struct listing *l, size_t look)
     size_t n = 0, blind = 0, shown = 0;
     for (size_t i = 0; i < l->n; i++) {
         n += l->v[i]->trouble != NONE;
-        blind += l->v[i]->trouble && l->v[i]->trouble <= NO_DATA;
+        blind += cannot_alert(l->v[i]);
     }
     kap_json_member_i64(j, "cannot-alert", (int64_t)blind);
     kap_json_key(j, "look-at");

@@ -320,11 +320,25 @@ struct notes {
     kap_uuid self;
     struct kap_str name;
     size_t n, most;
+    bool only_events;
 };
+
+/* The lines of the log that tell an operator about the members, and not about the protocols. */
+static bool is_event(const struct kap_history_note *n)
+{
+    static const char *const texts[] = { "started",         "member is listed", "member is not listed any more",
+                                         "member is alive", "member has left",  "this member is the leader" };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        if (kap_str_is(n->text, texts[i]))
+            return true;
+    return kap_str_is(n->level, "warn") || kap_str_is(n->level, "error");
+}
 
 static bool add_note(void *ctx, const struct kap_history_note *n)
 {
     struct notes *l = ctx;
+    if (l->only_events && !is_event(n))
+        return true;
     if (l->n++ >= l->most)
         return false;
     kap_json_object(&l->j);
@@ -348,6 +362,8 @@ static void show_log(void *ctx, struct kap_request *rq)
     if (!kap_gather_page(rq, KAP_HISTORY_PAGE, &g))
         return;
     struct notes l = { .name = api->hostname, .most = g.offset + g.limit };
+    if (!kap_query_word(rq, "events", "false", "true", &l.only_events))
+        return;
     kap_cluster_get_ids(api->cluster, cluster, l.self);
     kap_json_tree_init(&l.j, &tree);
     kap_json_object(&l.j);
@@ -365,6 +381,6 @@ static void show_log(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_figures[] = {
     { "GET", "/cluster/figures", show_figures, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
-    { "GET", "/cluster/log", show_log, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "offset limit" },
+    { "GET", "/cluster/log", show_log, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "events offset limit" },
     { 0 },
 };

@@ -28,6 +28,7 @@ sources += files(
     'inhibitions.c',
     'insight.c',
     'oncall.c',
+    'receivers.c',
     'sent_texts.c',
     'session.c',
     'silence_list.c',

@@ -1,4 +1,4 @@
-/* Routes of the API of the web page. They get the struct kap_api as context. */
+/* Routes of the API of the console. They get the struct kap_api as context. */
 #ifndef KAP_API_CONSOLE_ROUTES_H
 #define KAP_API_CONSOLE_ROUTES_H
 
@@ -8,6 +8,6 @@ extern const struct kap_route kap_routes_silences[], kap_routes_alert_events[], 
     kap_routes_alert_why[], kap_routes_inhibitions[], kap_routes_answers[], kap_routes_handler_test[],
     kap_routes_session[], kap_routes_changes[], kap_routes_history[], kap_routes_deliveries[], kap_routes_figures[],
     kap_routes_activity[], kap_routes_watching[], kap_routes_insight[], kap_routes_incidents[], kap_routes_oncall[],
-    kap_routes_handler_kinds[], kap_routes_alert_route[];
+    kap_routes_handler_kinds[], kap_routes_alert_route[], kap_routes_receivers[];
 
 #endif

@@ -68,7 +68,7 @@ static void note_absent(void *ctx, const struct kap_listed_member *m)
         if (kap_str_is(m->id, a->asked->v[i].member))
             return;
     if (!kap_str_is(m->id, a->self))
-        add_missing(a->answer, m->id, "it is not there");
+        add_missing(a->answer, m->id, "the member is down");
 }
 
 /* --- putting lists together --- */
