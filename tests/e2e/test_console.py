@@ -241,10 +241,13 @@ class Console(unittest.TestCase):
     def test_an_alert_is_raised_taken_and_ends_by_keyboard(self):
         b = self.open('/', 'Not acknowledged')
         b.eval('localStorage.clear()')
+        b.until('document.activeElement.matches(".row.sel a")', 10)
         b.press('x', 'j', 'x')
         b.sees('2 rows marked')
+        b.until('document.activeElement.matches(".row.sel a")', 10)
         b.press('s')
         b.sees('2 open alerts would be silent')
+        self.assertEqual(b.eval('document.activeElement.id'), 'why')
         b.press('Escape')
         b.sees('Not acknowledged')
         self.world.used['db-01'] = 99.0
@@ -273,7 +276,7 @@ class Console(unittest.TestCase):
                      return ask(to, how)
                    }})(window.fetch)''')
         b.press('a')
-        b.sees('acknowledged by ben', 'Take it over')
+        b.sees('acknowledged by ben', 'Take over')
         status, _ = self.a.request('POST', '/kapacitor/v1/alerts/take', taken | {'by': 'ann'})
         self.assertEqual(status, 409)
 
@@ -383,7 +386,7 @@ class Console(unittest.TestCase):
         b.open(f'{proxy.url}/alerts/disk/{urllib.parse.quote(HOSTILE, safe="")}')
         b.sees('Critical for', 'pager accepted it')
         b.eval('[...document.querySelectorAll("a")].find((a) => a.innerText == "disk_filling").click()')
-        b.sees('Way of the points')
+        b.sees('Pipeline')
         self.assertEqual(b.eval('location.pathname'), '/tools/kap/tasks/disk_filling')
         self.open(f'/alerts/disk/{urllib.parse.quote(HOSTILE)}', 'Critical for', 'pager accepted it')  # as typed
         self.assertEqual([p for p in proxy.strays if '/console/' not in p], [])
@@ -487,7 +490,7 @@ class Console(unittest.TestCase):
         wait_for('it is over', lambda: self.a.get('/alerts/events/disk/db-03')['level'] == 'OK')
         self.world.used['db-03'] = 88.2
         wait_for('the latest of several is given up', lambda: len(self.lost()) > max(before, 1))
-        b = self.open('/deliveries', 'chat refuses since', 'did not arrive', '403', 'Answer', 'What was sent', '"level": "WARNING"')
+        b = self.open('/deliveries', 'chat refuses since', 'dead letter', '403', 'Answer', 'What was sent', '"level": "WARNING"')
         self.shown('deliveries')
         self.refuses.status = 200
         self.addCleanup(setattr, self.refuses, 'status', 403)
@@ -525,7 +528,7 @@ class Console(unittest.TestCase):
         b.eval('[...document.querySelectorAll(".dels tr")].find((r) => r.innerText.includes("tickets")).querySelector("button").click()')
         b.sees('to tickets (slack)')
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText == "Change its settings").click()')
-        b.until('document.querySelector(".settings input")?.value == "#old" && document.querySelector(".settings input[type=password]")', 10)
+        b.until('document.querySelector(".settings [name=channel]")?.value == "#old" && document.querySelector(".settings input[type=password]")', 10)
         self.shown('settings')
         for name, value in ('channel', '#new'), ('token', 'xoxb-1'):
             b.click(f'.settings [name={name}]')
@@ -552,7 +555,7 @@ class Console(unittest.TestCase):
         b = self.open('/tasks', '3 tasks, 1 of them cannot alert', 'all points fail', 'disk_filling', 'stopped')
         self.shown('tasks')
         b.click('a[href="/tasks/disk_filling"]')
-        b.sees('Way of the points', 'from1')
+        b.sees('Pipeline', 'from1')
         b = self.open('/tasks/disk_filling?why=db-03', 'used was 88.2. A warning needs more than 85.', 'critical', 'Asks for', 'short')
         b.until('document.querySelector(".plot svg path")', 10)
         b.sees('measurement disk, groupBy host, dc', 'used 88.2', 'warning, 6.8 below critical', 'runs on all 3 members, watches 29 series')
@@ -567,6 +570,8 @@ class Console(unittest.TestCase):
     def test_the_cluster(self):
         b = self.open('/cluster', 'All 3 members answer', 'serverB', 'delivers', 'What happened')
         b.until('document.querySelectorAll(".curve polyline").length == 3', 5)
+        b.sees('member is listed')
+        self.assertNotIn('cluster ID changed', b.text())
         self.shown('cluster')
 
     def test_who_is_on_call(self):
@@ -657,7 +662,7 @@ class Console(unittest.TestCase):
         self.assertEqual(b.eval('location.pathname'), '/alerts/disk/db-07')
         self.open('/cluster', 'serverC is away')
         self.shown('cluster-away')
-        self.open('/deliveries', 'serverC does not answer. What only it knows is missing')
+        self.open('/deliveries', 'serverC does not answer. This list may be incomplete')
 
 
 class Later(unittest.TestCase):
@@ -728,7 +733,7 @@ class Login(unittest.TestCase):
         b.sees('Sign in', 'The name, password or token that came with this request is wrong.')
         self.assertEqual(b.eval('location.pathname + location.search'), '/tasks')
         self.assertEqual(b.axe(), [])
-        b.click('input[autocomplete=username]')
+        b.until('document.activeElement.matches("input[autocomplete=username]")', 10)
         b.type('root')
         b.press('Tab')
         b.type('wrong')
@@ -798,6 +803,19 @@ class Login(unittest.TestCase):
             return next(iter(json.loads(member.request('GET', path + 'alerts/deliveries?result=sent&body=true', headers=who)[1])['deliveries']), None)
         self.assertIn('"message":"99.0 % used', wait_for('it is told', lambda: first(root))['body'])
         self.assertEqual((first(eve)['event'], first(eve).get('body')), ('a', None))
+        self.assertEqual(['alerts.log' in member.request('GET', path + 'alerts/receivers', headers=who)[1] for who in (root, eve)], [True, False])
+        # A responder acknowledges and silences, but does not end alerts.
+        member.request('POST', path + 'users', {'name': 'ann', 'password': 'ann', 'type': 'normal', 'permissions': ['respond_api']}, root)
+        b.devtools('Network.clearBrowserCookies', {})
+        b.open(member.url + '/alerts/disk/a')
+        b.until('document.activeElement.matches("input[autocomplete=username]")', 10)
+        b.type('ann')
+        b.press('Tab')
+        b.type('ann\n')
+        b.sees('Silence…', 'What happened')
+        self.assertNotRegex(b.text(), 'read only|End…')
+        b.press('a')
+        b.sees('acknowledged by ann')
 
 
 @requires('namespaces', 'virtual networks')

@@ -141,7 +141,7 @@ class FirstRule(Page):
         self.assertNotIn('Nobody would be notified', self.b.text())
         self.shown('form')
         self.save('cpu_limit')
-        self.b.sees('Way of the points')
+        self.b.sees('Pipeline')
         self.assertEqual(self.b.eval('[...document.querySelectorAll("h1")].map((h) => h.innerText)'), ['cpu_limit'])
         self.assertLessEqual(self.clicks, 12)
         print(f'{self.clicks} clicks', end=' ', flush=True)
@@ -256,7 +256,7 @@ class FirstRule(Page):
         self.member.start()
         wait_for('it is loaded', lambda: self.member.get('/tasks/filed'))
         self.assertEqual(self.member.request('PATCH', '/kapacitor/v1/tasks/filed', {'script': script.replace('5', '6')})[0], 200)
-        self.open('/tasks/filed/edit', 'filed.tick. The next reload', 'No data in this range', 'has no topic and no handler')
+        self.open('/tasks/filed/edit', 'filed.tick. The next apply or reload', 'No data in this range', 'has no topic and no handler')
         self.click('.cm-content')
         self.b.press('Control+End')
         self.b.type('|alrt')
@@ -268,7 +268,6 @@ class Receivers(Page):
         self.collect()
         self.open('/deliveries?new=ops', 'New handler')
         self.fill('url', self.sink.url)
-        self.click('More options')
         self.fill('match', '"team" == "db"')
         self.b.sees('in double quotes is the name of a tag')
         self.fill('match', '"team" == \'db\'')
@@ -290,8 +289,8 @@ class Receivers(Page):
         self.shown('no-handlers')
         self.click('New handler')
         self.choose('kind', 'slack')
-        self.fill('channel', '#ops')
         self.fill('url', self.sink.url)
+        self.fill('channel', '#ops')
         self.shown('new-slack')
         self.sink.status = 403
         self.click('Save and send a test message')
@@ -304,11 +303,10 @@ class Receivers(Page):
         self.shown('handlers')
 
         self.click('slack')
-        self.click('More options')
         self.fill('match', 'level() == CRITICAL')
         self.click('Save')
         wait_for('it is changed', lambda: self.member.get('/alerts/topics/ops/handlers/slack')['match'])
-        self.assertEqual(self.member.get('/alerts/topics/ops/handlers/slack')['options'], {'channel': '#db'})
+        self.assertEqual(self.member.get('/alerts/topics/ops/handlers/slack')['options'], {'channel': '#db', 'workspace': 'console-slack'})
         self.click('slack')
         self.click('Delete')
         self.click('.ask .main')
@@ -323,7 +321,8 @@ class Receivers(Page):
             self.choose('kind', kind['kind'])
             service = kind.get('service', {'options': []})
             has_switch = any(o['name'] == 'enabled' for o in service['options'])
-            names = [o['name'] for o in kind['options'] + service['options'] * has_switch if o['name'] != service.get('key')]
+            names = [o['name'] for o in kind['options'] + service['options'] * has_switch
+                     if o['name'] not in (service.get('key'), service.get('named-by'), 'default')]
             self.b.until(f'{json.dumps(names)}.every((name) => document.querySelector(`dialog [name="${{name}}"]`))', 10)
 
     @soak_only
@@ -401,6 +400,177 @@ class Receivers(Page):
         self.click('Hand over to')
         self.b.sees('is handed over to eva', 'acknowledged by eva', 'The escalation of ops is paused')
         wait_for('eva has all', lambda: all_alerts(lambda a, told: 'eva/post' in told and a['by']['name'] == 'eva'))
+
+    # --- teams that work in the console only ---
+
+    def make_sink(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        return sink
+
+    def submit(self, result, button='Save', **fields):
+        for name, text in fields.items():
+            self.fill(name, text)
+        self.click(button)
+        self.b.until('!document.querySelector("dialog[open]")', 30)
+        self.b.sees(result)
+
+    def delete(self, name, button='Delete…'):
+        self.click(button)
+        self.submit(f'{name} is deleted', '.ask .main')
+        time.sleep(1.1)  # The next row moves here, and a second tap within a second does nothing.
+
+    def assert_focus(self, selector):
+        self.b.until(f'document.activeElement.matches({json.dumps(selector)})', 20)
+
+    def write_load(self, team, load):
+        self.member.write(f'cpu,cpu=cpu-total,host={team}-1,team={team} usage_user={load}.0 {time.time_ns()}', db='telegraf')
+
+    def assert_chat(self, sink, *texts):
+        wait_for(f'{len(texts)} messages', lambda: len(sink.all()) >= len(texts), 30)
+        self.assertEqual([d.event['attachments'][0]['fallback'].replace(' of Kapacitor to the handler', '') for d in sink.all()], list(texts))
+
+    def list_workspaces(self):
+        return [e['options']['workspace'] for e in self.member.get('/config/slack')['elements'] if e['options']['enabled']]
+
+    def set_up_teams(self, chats, phones):
+        self.open('/')
+        self.click('On call')
+        for person, phone in phones.items():
+            self.click('New person')
+            self.assert_focus('[name=id]')
+            self.choose('kind', 'post')
+            self.submit(f'Test {person}’s contacts', id=person, url=phone.url)
+        for team, person in ('db', 'ann'), ('web', 'ben'):
+            self.click('New schedule')
+            self.submit(f'Who is on call: {person}', id=team, people=person, change='00:00')
+        self.click('Deliveries')
+        for team, chat in chats.items():
+            match = f'"team" == \'{team}\' AND level() == CRITICAL'
+            self.click('New handler')
+            self.choose('kind', 'slack')
+            self.submit(f'slack #{team} (console-{team}-chat)', url=chat.url, channel=f'#{team}', id=f'{team}-chat', match=match)
+            self.click('New handler')
+            self.choose('kind', 'oncall')
+            self.choose('schedule', team)
+            self.submit(f'oncall {team}', id=f'{team}-page', match=match)
+        self.open('/new?form=limit')
+        self.click('Send a test message')
+        self.click('Send to web-chat')
+        self.b.sees('web-chat accepted the test message')
+        self.shown('teams-test')
+        self.click('Close')
+        self.save('cpu_limit')
+
+    def change_web_team(self, chat, phone):
+        self.click('Find')
+        self.assert_focus('dialog input')
+        self.b.type('#web')
+        self.b.sees('ops/web-chat')
+        self.b.press('Enter')
+        self.submit('again every 4h', url=chat.url, hours='00:00-24:00', repeat='4h')
+        self.shown('teams-handlers')
+        self.click('On call')
+        self.click('[aria-label="Change eva/post"]')
+        self.fill('url', phone.url)
+        self.shown('teams-contact')
+        self.submit('eva is saved')
+        self.click('Change the schedule web')
+        self.choose('step-2', 'schedule:db')
+        self.click('[aria-label="Remove step 3"]')
+        self.shown('teams-schedule')
+        self.submit('Who is on call in db: ann', people='eva')
+        self.b.sees('2 steps', 'Who is on call: eva')
+        self.shown('teams-oncall')
+
+    def remove_teams(self):
+        self.open('/tasks/cpu_limit')
+        self.click('Delete…')
+        self.assert_focus('.ask input')
+        self.b.type('cpu_limit\n')
+        self.b.sees('cpu_limit is deleted', '0 tasks')
+        self.click('On call')
+        self.click('Change the schedule db')
+        self.click('Delete…')
+        self.b.sees('Then ops/db-page and a step of web will notify nobody')
+        self.submit('db is deleted', '.ask .main')
+        self.click('Change the schedule web')
+        self.delete('web')
+        self.b.sees('There is no schedule')
+        for person in 'ann', 'ben', 'eva':
+            self.delete(person, f'Delete {person}')
+            self.b.until(f'!document.querySelector("li[aria-label={person}]")', 20)
+        for handler, workspaces in ('db-chat', ['console-web-chat']), ('web-chat', []), ('db-page', []), ('web-page', []):
+            self.open(f'/deliveries?topic=ops&handler={handler}')
+            self.delete(handler)
+            self.assertEqual(self.list_workspaces(), workspaces)
+        self.assertEqual(self.member.get('/alerts/receivers')['receivers'], [])
+
+    @soak_only
+    def test_two_teams_are_set_up_changed_and_removed(self):
+        chats, phones = ({name: self.make_sink() for name in names} for names in (('db', 'web'), ('ann', 'ben', 'eva')))
+        new_chat, new_phone = self.make_sink(), self.make_sink()
+        for team in chats:
+            self.write_load(team, 10)
+        self.set_up_teams(chats, phones)
+        self.change_web_team(new_chat, new_phone)
+        for team, phone in ('db', phones['ann']), ('web', new_phone):
+            self.write_load(team, 99)
+            wait_for('the person on call', phone.all, 30)
+        self.assert_chat(new_chat, 'CRITICAL: web-1: usage_user is 99.0')
+        problem = 'Test message db-chat', 'CRITICAL: db-1: usage_user is 99.0'
+        self.assert_chat(chats['db'], *problem)
+        self.write_load('db', 10)
+        self.assert_chat(chats['db'], *problem, 'Resolved: db-1: usage_user is 10.0')
+        self.open('/alerts/ops/cpu_limit:web-1', 'End…')
+        self.shown('teams-alert')
+        self.click('End…')
+        self.submit('You ended', '.ask .main')
+        for team, phone in ('db', phones['ann']), ('web', new_phone):
+            wait_for('the recovery', lambda: phone.all()[-1].event['level'] == 'OK', 30)
+            self.assertEqual({d.event['id'] for d in phone.all()}, {f'cpu_limit:{team}-1'})
+        self.assert_chat(chats['web'], 'Test message web-chat', 'Test message web-chat')
+        self.assertEqual(phones['ben'].all() + phones['eva'].all(), [])
+        self.remove_teams()
+
+    def test_a_form_keeps_what_it_does_not_show_and_what_others_use(self):
+        handlers, other = '/alerts/topics/ops/handlers', self.make_sink()
+        self.member.post('/config/slack/', {'set': {'enabled': True, 'url': self.sink.url}})
+        self.member.post('/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'slack'}]})
+        self.member.post(handlers, {'id': 'web', 'kind': 'slack', 'group': {'by': ['team']}, 'title': 'a', 'text': 'b', 'rate-limit': 5, 'repeat': '1h'})
+        before = self.member.get(f'{handlers}/web')
+        self.open('/deliveries?topic=ops&handler=web', 'Shared with ann/slack')
+        self.assertFalse(self.b.eval('!!document.querySelector("[name=url]")'))
+        self.choose('workspace', '*')
+        self.submit('(console-web)', url=other.url, repeat=' ')
+        self.click('web')
+        self.submit('accepted a test message', 'Save and send', url=' ', channel='#web')
+        del before['repeat']
+        self.assertEqual(self.member.get(f'{handlers}/web'), before | {'options': {'workspace': 'console-web', 'channel': '#web'}})
+        self.member.post('/oncall/test/ann', {})
+        self.assertEqual([[d.event['channel'] for d in sink.all()] for sink in (self.sink, other)], [[''], ['#web']])
+
+    @soak_only
+    def test_handlers_of_one_section_have_their_own_urls(self):
+        sinks = {'db': self.sink, 'web': self.make_sink()}
+        self.open('/deliveries')
+        for team, sink in sinks.items():
+            self.click('New handler')
+            self.choose('kind', 'teams')
+            self.b.sees('Settings of [teams]')
+            self.submit(f'{team} is saved', id=team, **{'channel-url': f'{sink.url}/secret'})
+        self.member.post('/alerts/test/ops/db', {})
+        self.assertEqual([len(sink.all()) for sink in sinks.values()], [2, 1])
+        self.assertNotIn('secret', json.dumps(self.member.get('/alerts/receivers')))
+
+    def test_steps_name_the_people_who_are_paged(self):
+        for person in 'ann', 'ben', 'eva':
+            self.member.post('/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.sink.url}}]})
+        now, day = datetime.datetime.now(datetime.timezone.utc), datetime.timedelta(days=1)
+        rotation = {'people': ['ann', 'ben', 'eva'], 'change': '00:00', 'every': 7, 'from': f'{now - day:%F}'}
+        self.member.post('/oncall/schedules', {'id': 'db', 'rotations': [rotation]})
+        self.member.post('/oncall/overrides', {'schedule': 'db', 'person': 'eva', 'to': f'{now + day:%FT%TZ}'})
+        self.open('/oncall', 'Who is on call: eva', 'Who is next: ben', 'Everybody: ann, ben and eva')
 
 
 if __name__ == '__main__':

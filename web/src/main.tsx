@@ -11,8 +11,8 @@ import { ignoreRepeatedTaps } from './repeat'
 import { at, follow, go, place, withQuery } from './route'
 import { Alerts, listOf } from './screens/alerts'
 import { Login } from './screens/login'
-import { API, away, call, connect, forget, lastSign, load, mayChange, me, refused, signIn, useAnswer, useMembers, whoAmI } from './server'
-import { type AlertList, type Handler, type OnCallAnswer, SILENCES, type SilenceList } from './types'
+import { API, away, call, connect, forget, lastSign, load, mayRespond, me, refused, signIn, useAnswer, useMembers, whoAmI } from './server'
+import { type AlertList, type Handler, SILENCES, type SilenceList } from './types'
 
 const open = cell<'' | 'find' | 'keys' | 'more'>('')
 
@@ -50,12 +50,6 @@ const SCREENS: [string, string][] = [
   ['Cluster', 'cluster']
 ]
 
-/* Clusters without schedules need no screen for them. */
-function useScreens(): [string, string][] {
-  const { schedules = [] } = useAnswer<Partial<OnCallAnswer>>('/oncall').value ?? {}
-  return SCREENS.filter(([, where]) => where !== 'oncall' || schedules.length > 0 || isAt(where))
-}
-
 const isAt = (where: string): boolean => {
   const first = place.value.path[0] ?? ''
   return first === where || (first === 'alerts' && !where)
@@ -71,7 +65,6 @@ function Bar({ wide }: { wide: boolean }) {
   place.use()
   const gone = away.use()
   const who = me.use()
-  const screens = useScreens()
   const [time, setTime] = useState(wallClock())
   useEffect(() => {
     const timer = setInterval(() => setTime(wallClock()), 1000)
@@ -86,7 +79,7 @@ function Bar({ wide }: { wide: boolean }) {
       </a>
       {wide && (
         <nav aria-label="Screens">
-          {screens.map(([title, where]) => (
+          {SCREENS.map(([title, where]) => (
             <a key={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined}>
               {title}
               <Counts of={title} />
@@ -98,7 +91,7 @@ function Bar({ wide }: { wide: boolean }) {
         <Button label="Find" hint="/" act={() => open.set('find')} />
       </span>
       <span class="conn">
-        {who?.['may-read'] && !who['may-change'] && <b>read only</b>}
+        {who?.['may-read'] && !mayRespond() && <b>read only</b>}
         <span>
           {gone ? 'No answer from' : who ? 'Live from' : 'Asking'} <a href="/cluster">{name}</a>
         </span>
@@ -117,9 +110,8 @@ function Bar({ wide }: { wide: boolean }) {
 function Tabs() {
   place.use()
   const more = open.use() === 'more'
-  const screens = useScreens()
   const isNear = ([, where]: [string, string]) => ['', 'silences', 'oncall'].includes(where)
-  const rest = screens.filter((s) => !isNear(s))
+  const rest = SCREENS.filter((s) => !isNear(s))
   return (
     <nav class="tabs" aria-label="Screens, below">
       {more && (
@@ -137,7 +129,7 @@ function Tabs() {
           )}
         </div>
       )}
-      {screens.filter(isNear).map(([title, where]) => (
+      {SCREENS.filter(isNear).map(([title, where]) => (
         <a key={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined}>
           {title}
         </a>
@@ -257,7 +249,7 @@ function Screen({ wide }: { wide: boolean }) {
   if (isAt('')) return <Alerts wide={wide} />
   if (!screens) return <main />
   const { Cluster, Deliveries, NewSilence, OnCall, Silences, Tasks, Timeline } = screens
-  if (first === 'silences') return second === 'new' && mayChange() ? <NewSilence /> : <Silences />
+  if (first === 'silences') return second === 'new' && mayRespond() ? <NewSilence /> : <Silences />
   if (first === 'deliveries') return <Deliveries />
   if (first === 'timeline') return <Timeline />
   if (first === 'cluster') return <Cluster />

@@ -117,6 +117,12 @@ export function Narrow({ value, hint = '' }: { value: string; hint?: string }) {
   )
 }
 
+/* As the `ref` of an element, it moves the focus there when the element appears. */
+export const moveFocus = (e?: HTMLElement | null): void => e?.focus()
+
+/* After the list has been drawn, and before the next key. */
+export const focusSelectedRow = (): void => queueMicrotask(() => moveFocus(document.querySelector<HTMLElement>('.sel > a')))
+
 /* --- alerts as rows --- */
 
 export const keyOf = (e: AlertRow): string => (isMany(e) && e.incident?.id) || `${e.topic}/${e.id}`
@@ -127,6 +133,10 @@ export const addressOf = (e: AlertRow, search = ''): string =>
 
 /* Nothing: another program has posted it. */
 export const taskOf = (e: AlertRow): string => (e.node === 'posted' ? '' : (e.task ?? ''))
+
+/* Two alert nodes of a task may have the same event ID. */
+export const locateExplanation = (e: AlertRow): string =>
+  `${path('explain', taskOf(e))}?${new URLSearchParams({ event: e.id, node: e.node ?? '' })}`
 
 export function told(e: AlertRow): ComponentChildren {
   if (!e.told?.length) return e.level === 'CRITICAL' && e.state === 'free' ? <b class="bad">no handler</b> : 'no handler'
@@ -160,7 +170,9 @@ export function Row({
   const ref = useRef<HTMLLIElement>(null)
   const { begun = e['level-since'] ?? '', times = 1 } = e.incident ?? {}
   useEffect(() => {
-    if (selected) ref.current?.scrollIntoView({ block: 'nearest' })
+    if (!selected) return
+    bringIntoView(ref.current)
+    if (document.activeElement?.matches('body, main')) moveFocus(ref.current?.querySelector('a'))
   }, [selected])
   return (
     <li ref={ref} class={`row${selected ? ' sel' : ''}${marked ? ' marked' : ''}`}>
@@ -189,7 +201,7 @@ let queue: Promise<unknown> = Promise.resolve()
 function Spark({ e }: { e: AlertRow }) {
   const ref = useRef<SVGSVGElement>(null)
   const [why, setWhy] = useState<Explanation['why']>()
-  const id = `/explain/${encodeURIComponent(taskOf(e))}?event=${encodeURIComponent(e.id)}`
+  const id = locateExplanation(e)
   useEffect(() => {
     const svg = ref.current
     if (!svg || !taskOf(e)) return
@@ -280,7 +292,7 @@ export function State({ of }: { of: Answer<Missing> }) {
         <p class="say" role="status" key={m.member}>
           <Mark level="WARNING" plain />
           <span>
-            <b>{name(m.member)} does not answer.</b> What only it knows is missing ({m.error}).
+            <b>{name(m.member)} does not answer.</b> This list may be incomplete: {m.error}.
           </span>
         </p>
       ))}

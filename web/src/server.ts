@@ -27,6 +27,7 @@ export const refused = cell('') // with the address came a wrong password
 export const me = cell<Me | undefined>(undefined)
 
 export const mayChange = (): boolean => me.value?.['may-change'] !== false
+export const mayRespond = (): boolean => me.value?.['may-respond'] !== false
 export const isAdmin = (): boolean => me.value?.admin !== false
 
 const sizes = new WeakMap<object, number>() // of answers, as text

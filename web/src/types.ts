@@ -36,6 +36,7 @@ export const SILENCES = '/alerts/silences?limit=100'
 
 export type Delivery = Schemas['Delivery']
 export type Handler = Schemas['HandlerState']
+export type Receiver = Item<Responses['listReceivers']['receivers']>
 export type HandlerKind = Schemas['HandlerKind']
 export type HandlerOption = Schemas['HandlerOption']
 

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { build } from 'esbuild'
 
 const here = new URL('..', import.meta.url).pathname
-const modules = ['rules/rule', 'rules/forms', 'rules/filter', 'rules/proposal', 'handlers/options', 'oncall/zone']
+const modules = ['rules/rule', 'rules/forms', 'rules/filter', 'rules/proposal', 'handlers/options', 'oncall/zone', 'oncall/definition']
 const contents = `${modules.map((m) => `export * from './src/${m}';`).join('')} export { merge } from './src/rules/diff'`
 const { outputFiles } = await build({
   stdin: { contents, resolveDir: here },
@@ -23,6 +23,8 @@ const {
   change,
   changesOf,
   fit,
+  listPeople,
+  writeSchedule,
   mixedTags,
   mondayOf,
   piecesOf,
@@ -141,6 +143,31 @@ test('a script that a form wrote without filters is still shown as that form', (
   const script = write(FORMS[0], usualEntries(FORMS[0])).replace(/ +\.where.*\n/, '')
   assert.equal(read(script)?.entries.filter, '')
   assert.equal(read(script.replace('.topic(', '.log(')), undefined)
+})
+
+test('messages begin with the state, and earlier scripts without it are still shown as forms', () => {
+  const state = '{{ if eq .Level "OK" }}Resolved{{ else }}{{ .Level }}{{ end }}: '
+  for (const form of FORMS) {
+    const script = write(form, usualEntries(form))
+    assert.ok(script.includes(`.message('${state}`), form.id)
+    let earlier = script.replace(state, '')
+    if (form.id === 'for_a_time') earlier = earlier.replace('index .Fields "usage_user"', '.Level')
+    assert.equal(read(earlier)?.form.id, form.id)
+  }
+})
+
+test('a schedule keeps the keys that were not typed', () => {
+  const rotations = [{ people: ['ann'], change: ['09:00', '21:00'], every: 2 }]
+  const stored = { schedule: 'db', 'user-agent': 'x', rotations, steps: [{ notify: 'next' }, { notify: { schedule: 'web' }, after: '5m' }] }
+  assert.deepEqual(writeSchedule(stored), stored)
+  const typed = { id: ' db ', repeat: ' ', rotations: [{ people: 'ann,ben, ', every: '2', hours: '' }], steps: [{ notify: ['eva, ann'] }] }
+  assert.deepEqual(writeSchedule(typed), {
+    id: 'db',
+    rotations: [{ people: ['ann', 'ben'], every: 2 }],
+    steps: [{ notify: ['eva', 'ann'] }]
+  })
+  assert.deepEqual(listPeople(typed), ['ann', 'ben', 'eva'])
+  assert.deepEqual(writeSchedule({ calendar: 'a.ics', rotations: [] }), { calendar: 'a.ics' })
 })
 
 test('filters stay the same through their condition', () => {

@@ -1,52 +1,26 @@
 /* Fields that are generated from the descriptor of a handler. */
 import type { ComponentChildren } from 'preact'
-import { useId } from 'preact/hooks'
+import { ChoiceField, FlagField, Labelled } from '../form'
 import { useAnswer } from '../server'
-import type { HandlerKind, HandlerOption, Responses } from '../types'
+import type { HandlerKind, HandlerOption, OnCallAnswer, Responses } from '../types'
 import { type Options, type Typed, textOf } from './options'
 
 const HOUR = 3_600_000
 export const WEBHOOK = 'post'
+const PLAIN_NAMES: Record<string, string> = { [WEBHOOK]: ' (webhook)', smtp: ' (mail)', oncall: ' (schedule)' }
 
 export const useKinds = (): HandlerKind[] | undefined => useAnswer<Responses['listHandlerKinds']>('/alerts/kinds', '', HOUR).value?.kinds
 
-/* A control with its label, and a sentence that screen readers read with it. */
-export function Labelled({
-  label,
-  about,
-  children
-}: {
-  label: string
-  about?: ComponentChildren
-  children: (props: { id: string; class: string; 'aria-describedby': string }) => ComponentChildren
-}) {
-  const id = useId()
-  return (
-    <div class="labelled">
-      <label for={id}>{label}</label>
-      {children({ id, class: 'field', 'aria-describedby': `${id}-about` })}
-      <span id={`${id}-about`} class="muted">
-        {about}
-      </span>
-    </div>
-  )
-}
-
-export function KindField({ kinds, kind, set }: { kinds: HandlerKind[]; kind: HandlerKind; set: (kind: string) => void }) {
-  return (
-    <Labelled label="Kind" about={`${kind.about}${kind.gone ? ` ${kind.gone}.` : ''}`}>
-      {(props) => (
-        <select {...props} name="kind" value={kind.kind} onChange={(e) => set(e.currentTarget.value)}>
-          {kinds.map((k) => (
-            <option key={k.kind} value={k.kind}>
-              {k.kind + ({ [WEBHOOK]: ' (webhook)', smtp: ' (mail)' }[k.kind] ?? '')}
-            </option>
-          ))}
-        </select>
-      )}
-    </Labelled>
-  )
-}
+export const KindField = ({ kinds, kind, set }: { kinds: HandlerKind[]; kind: HandlerKind; set: (kind: string) => void }) => (
+  <ChoiceField
+    name="kind"
+    label="Kind"
+    about={`${kind.about}${kind.gone ? ` ${kind.gone}.` : ''}`}
+    value={kind.kind}
+    choices={kinds.map((k) => [k.kind, k.kind + (PLAIN_NAMES[k.kind] ?? '')])}
+    set={set}
+  />
+)
 
 interface Values {
   stored: Options
@@ -55,20 +29,13 @@ interface Values {
 }
 
 function OptionField({ o, stored, typed, set }: Values & { o: HandlerOption }) {
+  const schedules = useAnswer<OnCallAnswer>(o.name === 'schedule' ? '/oncall' : '').value?.schedules.map((s) => s.id)
   const take = (value: string | boolean) => set({ ...typed, [o.name]: value })
-  if (o.type === 'bool')
-    return (
-      <label>
-        <input
-          type="checkbox"
-          name={o.name}
-          checked={!!(typed[o.name] ?? stored[o.name])}
-          onChange={(e) => take(e.currentTarget.checked)}
-        />{' '}
-        {o.name} <span class="muted">{o.about}</span>
-      </label>
-    )
+  const field = { name: o.name, label: o.name, about: o.about, set: take }
+  if (o.type === 'bool') return <FlagField {...field} value={!!(typed[o.name] ?? stored[o.name])} />
   const text = `${typed[o.name] ?? (o.secret ? '' : textOf(o, stored[o.name]))}`
+  if (schedules?.length)
+    return <ChoiceField {...field} value={text} choices={[...new Set([...schedules, text])].map((id) => [id, id || 'Choose one'])} />
   const lines = { list: ' One in each line.', map: ' One "name: value" in each line.' }[o.type as string]
   const own = { name: o.name, value: text, autocomplete: 'off', autocapitalize: 'off', spellcheck: false } as const
   return (
@@ -80,7 +47,8 @@ function OptionField({ o, stored, typed, set }: Values & { o: HandlerOption }) {
           <input
             {...props}
             {...own}
-            {...(o.secret ? { type: 'password' as const } : {})}
+            // "new-password" keeps the browser from filling in the user's login.
+            {...(o.secret ? ({ type: 'password', autocomplete: 'new-password' } as const) : {})}
             placeholder={o.secret && stored[o.name] ? 'is set, and not shown' : ''}
             onInput={(e) => take(e.currentTarget.value)}
           />
@@ -90,26 +58,17 @@ function OptionField({ o, stored, typed, set }: Values & { o: HandlerOption }) {
   )
 }
 
-export function OptionFields({
-  all,
-  usual,
-  children,
-  ...values
-}: Values & { all: HandlerOption[]; usual: HandlerOption[]; children?: ComponentChildren }) {
-  const fields = (some: HandlerOption[]) => some.map((o) => <OptionField key={o.name} o={o} {...values} />)
-  const rest = all.filter((o) => !usual.includes(o))
-  return (
-    <>
-      {fields(usual)}
-      {(rest.length > 0 || children) && (
-        <details>
-          <summary>More options</summary>
-          <div class="settings">
-            {fields(rest)}
-            {children}
-          </div>
-        </details>
-      )}
-    </>
-  )
-}
+export const OptionFields = ({ of, ...values }: Values & { of: HandlerOption[] }) => (
+  <>
+    {of.map((o) => (
+      <OptionField key={o.name} o={o} {...values} />
+    ))}
+  </>
+)
+
+export const Folded = ({ title, open = false, children }: { title: string; open?: boolean; children: ComponentChildren }) => (
+  <details open={open}>
+    <summary>{title}</summary>
+    <div class="settings">{children}</div>
+  </details>
+)

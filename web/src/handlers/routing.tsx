@@ -2,11 +2,11 @@
 import { useState } from 'preact/hooks'
 import { Dialog } from '../ask'
 import { Warning } from '../findings'
+import { ChoiceField, TextField } from '../form'
 import { Button, Refusal } from '../parts'
 import { path } from '../route'
 import { useAnswer } from '../server'
 import type { Responses } from '../types'
-import { Labelled } from './fields'
 import { useTopicHandlers } from './handler'
 
 export function RouteDialog({ close }: { close: () => void }) {
@@ -22,27 +22,14 @@ export function RouteDialog({ close }: { close: () => void }) {
       <div class="pad settings">
         <h2 class="big">Who would be notified?</h2>
         <div class="pair">
-          <Labelled label="Topic">
-            {(props) => (
-              <select {...props} value={topic} onChange={(e) => setTopic(e.currentTarget.value)}>
-                {topics.map((t) => (
-                  <option key={t}>{t}</option>
-                ))}
-              </select>
-            )}
-          </Labelled>
-          <Labelled label="Tags of the alert" about="For example: team=db level=warning task=cpu">
-            {(props) => (
-              <input
-                {...props}
-                name="labels"
-                value={text}
-                autocomplete="off"
-                autocapitalize="off"
-                onInput={(e) => setText(e.currentTarget.value)}
-              />
-            )}
-          </Labelled>
+          <ChoiceField name="topic" label="Topic" value={topic ?? ''} choices={topics.map((t) => [t, t])} set={setTopic} />
+          <TextField
+            name="labels"
+            label="Tags of the alert"
+            about="For example: team=db level=warning task=cpu"
+            value={text}
+            set={setText}
+          />
         </div>
         <Refusal error={error} />
         {value && !value['reaches-somebody'] && <Warning>Nobody would be notified of this {value.level.toLowerCase()} alert.</Warning>}

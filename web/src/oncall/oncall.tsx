@@ -4,10 +4,11 @@ import { count, now, span } from '../format'
 import { list } from '../members'
 import { Button, Mark, Refusal, Section, State, say, useAction, useTitle } from '../parts'
 import { path } from '../route'
-import { call, drop, mayChange, useAnswer } from '../server'
+import { call, drop, mayChange, mayRespond, useAnswer } from '../server'
 import type { OnCallAnswer, Schedule } from '../types'
-import { NewSchedule } from './new'
+import { STEP_NAMES } from './definition'
 import { People } from './people'
+import { ScheduleDialog } from './schedule'
 import { names, Weeks } from './weeks'
 import { timeOf, type Zone, zoneOf } from './zone'
 
@@ -53,10 +54,10 @@ function Override({ of, people, zone }: { of: Schedule; people: string[]; zone: 
           </select>
         </label>
         <label>
-          From, else now <input class="field" type="datetime-local" name="from" />
+          Start (optional) <input class="field" type="datetime-local" name="from" />
         </label>
         <label>
-          Until <input class="field" type="datetime-local" name="to" required />
+          End <input class="field" type="datetime-local" name="to" required />
         </label>
       </div>
       <Refusal error={error} what="Not saved." />
@@ -69,11 +70,10 @@ function Override({ of, people, zone }: { of: Schedule; people: string[]; zone: 
   )
 }
 
-function whoOf({ notify, names: given }: Schedule['steps'][number], s: Schedule): string {
-  if (notify === 'on-call') return `Who is on call: ${list(s['on-call']) || 'nobody'}`
-  if (notify === 'next') return `Who is next: ${list(s.next) || 'nobody'}`
-  if (notify === 'schedule') return `Who is on call in ${list(given)}`
-  return notify === 'everybody' ? 'Everybody' : list(given)
+/* `people` is missing in a response of an earlier release that the browser has stored. */
+function describeStep({ notify, names: given, people = [] }: Schedule['steps'][number]): string {
+  const role = notify === 'schedule' ? `Who is on call in ${list(given)}` : STEP_NAMES[notify]
+  return role ? `${role}: ${list(people) || 'nobody'}` : names(people)
 }
 
 /* The weeks show the times without anybody, which are many in a schedule for office hours. */
@@ -83,7 +83,7 @@ function problemsOf(s: Schedule): string[] {
   return [...s.problems.filter((text) => !isGap(text)), ...(first ? [first + (later.length ? ', and at later times' : '')] : [])]
 }
 
-function OneSchedule({ s, people }: { s: Schedule; people: string[] }) {
+function OneSchedule({ s, people, edit }: { s: Schedule; people: string[]; edit: () => void }) {
   const [act, error] = useAction()
   const zone = zoneOf(s.zone)
   const { steps = [] } = s // the browser may have stored the response of an earlier release
@@ -101,7 +101,7 @@ function OneSchedule({ s, people }: { s: Schedule; people: string[] }) {
               </span>
             </div>
             <div>
-              <span class="muted">Next</span>
+              <span class="muted">Next shift</span>
               <span>{s.next.length ? names(s.next) : 'Nobody else'}</span>
             </div>
             {s.overrides.map((o) => (
@@ -110,7 +110,7 @@ function OneSchedule({ s, people }: { s: Schedule; people: string[] }) {
                 <span>
                   {o.person} {Date.parse(o.from) > now() && `from ${at(o.from)}`} until {at(o.to)}
                   {o.by && `, set by ${o.by}`}{' '}
-                  {mayChange() && (
+                  {mayRespond() && (
                     <Button label={`End ${o.person}’s turn`} act={() => act(() => drop(`/oncall${path('overrides', o.id)}`))} />
                   )}
                 </span>
@@ -133,12 +133,17 @@ function OneSchedule({ s, people }: { s: Schedule; people: string[] }) {
               {steps.map((step, i) => (
                 <div key={i}>
                   <span class="muted">{step['after-seconds'] ? `after ${span(step['after-seconds'] * 1000)}` : 'at once'}</span>
-                  <span>{whoOf(step, s)}</span>
+                  <span>{describeStep(step)}</span>
                 </div>
               ))}
             </div>
+            {mayChange() && (
+              <div class="acts">
+                <Button label={`Change the schedule ${s.id}…`} act={edit} />
+              </div>
+            )}
           </div>
-          {mayChange() && people.length > 0 && <Override of={s} people={people} zone={zone} />}
+          {mayRespond() && people.length > 0 && <Override of={s} people={people} zone={zone} />}
         </div>
       </div>
     </section>
@@ -147,7 +152,7 @@ function OneSchedule({ s, people }: { s: Schedule; people: string[] }) {
 
 export function OnCall() {
   const answer = useAnswer<OnCallAnswer>('/oncall', '', 10_000)
-  const [adds, setAdds] = useState(false)
+  const [dialog, setDialog] = useState<{ of?: Schedule }>()
   const all = answer.value
   useTitle('On call')
   return (
@@ -155,19 +160,18 @@ export function OnCall() {
       <State of={{ ...answer, value: undefined }} />
       <div class="verdict">
         <h1>{all ? verdict(all) : 'On call'}</h1>
-        {mayChange() && !!all?.people.length && <Button main={!all.schedules.length} label="New schedule…" act={() => setAdds(true)} />}
+        {mayChange() && !!all?.people.length && <Button main={!all.schedules.length} label="New schedule…" act={() => setDialog({})} />}
       </div>
       {all?.schedules.length === 0 && (
-        <p class="pad">
-          A schedule names who is notified of an alert, and who is next if nobody acknowledges it. Add its people first. Schedules with
-          calendars or other steps are files, loaded with <code>kapacitor apply</code>.
-        </p>
+        <p class="pad">A schedule names who is notified of an alert, and who is next if nobody acknowledges it. Add its people first.</p>
       )}
-      {all?.schedules.map((s) => (
-        <OneSchedule key={s.id} s={s} people={all.people.map((p) => p.id)} />
-      ))}
+      {all?.schedules
+        .toSorted((a, b) => a.id.localeCompare(b.id))
+        .map((s) => (
+          <OneSchedule key={s.id} s={s} people={all.people.map((p) => p.id).sort()} edit={() => setDialog({ of: s })} />
+        ))}
       {all && <People people={all.people} />}
-      {adds && all && <NewSchedule all={all} close={() => setAdds(false)} />}
+      {dialog && all && <ScheduleDialog of={dialog.of} all={all} close={() => setDialog(undefined)} />}
     </main>
   )
 }

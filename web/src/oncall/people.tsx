@@ -1,95 +1,42 @@
-/* The people with their contacts: a test of each, and the dialog that adds a person or a contact. */
+/* The list of people with their contacts, and a test of each. */
 import { useState } from 'preact/hooks'
-import { confirm, Dialog } from '../ask'
-import { KindField, Labelled, OptionFields, useKinds } from '../handlers/fields'
-import { changesOf, type Typed, usualOptions } from '../handlers/options'
-import { useService } from '../handlers/service'
+import { confirm } from '../ask'
+import { describeConditions, useReceivers } from '../handlers/receivers'
+import { changeReceivers } from '../handlers/service'
 import { Button, Refusal, Section, say, useAction } from '../parts'
 import { path } from '../route'
 import { call, drop, mayChange } from '../server'
-import type { Person, Responses } from '../types'
+import type { Person, Receiver, Responses } from '../types'
+import { ContactDialog, type ContactPlace } from './contact'
 
-function ContactDialog({ people, close }: { people: Person[]; close: () => void }) {
-  const kinds = useKinds()?.filter((k) => k.testable)
-  const [id, setId] = useState('')
-  const [kindName, setKind] = useState('smtp')
-  const [typed, setTyped] = useState<Typed>({})
-  const [act, error] = useAction()
-  const kind = kinds?.find((k) => k.kind === kindName)
-  const service = useService(kind, typed, true)
-  const save = async () => {
-    const contact = { kind: kindName, options: changesOf(kind?.options ?? [], typed) }
-    const known = people.some((p) => p.id === id) ? await call<{ contacts: object[] }>('GET', path('oncall', 'people', id)) : undefined
-    await service.save()
-    await call('POST', '/oncall/people', { ...known, id, contacts: [...(known?.contacts ?? []), contact] })
-    say(`${id} is saved.`)
-    close()
-  }
-  return (
-    <Dialog label="New contact" close={close} wide>
-      <form
-        class="pad settings"
-        onSubmit={(e) => {
-          e.preventDefault()
-          act(save)
-        }}
-      >
-        <h2 class="big">New contact</h2>
-        <Labelled label="Person" about="A short name such as ann. A person who exists gets a further contact.">
-          {(props) => (
-            <input {...props} name="id" required autocapitalize="off" value={id} onInput={(e) => setId(e.currentTarget.value.trim())} />
-          )}
-        </Labelled>
-        {kinds && kind && (
-          <>
-            <KindField
-              kinds={kinds}
-              kind={kind}
-              set={(name) => {
-                setKind(name)
-                setTyped({})
-              }}
-            />
-            <OptionFields
-              all={kind.options}
-              usual={usualOptions(kind.options, [kind.service?.['named-by']])}
-              stored={{}}
-              typed={typed}
-              set={setTyped}
-            />
-          </>
-        )}
-        {service.fields}
-        <Refusal error={error} what="Not saved." />
-        <div class="acts">
-          <button class="b main" type="submit">
-            Save
-          </button>
-          <Button label="Cancel" act={close} />
-        </div>
-      </form>
-    </Dialog>
-  )
-}
-
-function OnePerson({ p }: { p: Person }) {
+function OnePerson({ p, contacts, edit }: { p: Person; contacts: Receiver[]; edit: (contact: ContactPlace) => void }) {
   const [tested, setTested] = useState<Responses['testPerson']['contacts']>()
   const [act, error] = useAction()
   const test = async () => setTested((await call<Responses['testPerson']>('POST', path('oncall', 'test', p.id), {})).contacts)
   const remove = async () => {
-    if (await confirm(`Delete ${p.id}`, 'Schedules that name this person will notify nobody in their place.'))
-      await drop(path('oncall', 'people', p.id))
+    if (!(await confirm(`Delete ${p.id}`, 'The contacts of this person are deleted too.'))) return
+    await changeReceivers(() => drop(path('oncall', 'people', p.id)))
+    say(`${p.id} is deleted.`)
   }
   return (
-    <li class="part person">
+    <li class="part person" aria-label={p.id}>
       <b>{p.id}</b>
       <div class="grow" role="status">
-        {p.contacts.map((contact) => {
-          const result = tested?.find((t) => t.contact === contact)
+        {p.contacts.map((id, index) => {
+          const result = tested?.find((t) => t.contact === id)
+          const r = contacts.find((c) => c.handler === id)
+          const name = id.slice(p.id.length + 1)
           return (
-            <p key={contact} class={result?.success === false ? 'bad' : ''}>
-              {contact.slice(p.id.length + 1)}
-              {result && `: ${result.success ? 'accepted the test message' : result.message}`}
+            <p key={id} class={result?.success === false ? 'bad' : ''}>
+              {mayChange() ? (
+                <button type="button" class="text" aria-label={`Change ${id}`} onClick={() => edit({ person: p.id, index, id })}>
+                  {name}
+                </button>
+              ) : (
+                name
+              )}
+              {result && `: ${result.success ? 'accepted the test message' : result.message}`}{' '}
+              {r && <span class="muted">{[r.to?.join(', '), describeConditions(r)].filter(Boolean).join('; ')}</span>}
             </p>
           )
         })}
@@ -103,7 +50,7 @@ function OnePerson({ p }: { p: Person }) {
       {mayChange() && (
         <span class="g">
           <Button label={`Test ${p.id}’s contacts`} act={() => act(test)} />
-          <Button label="Delete…" act={() => act(remove)} />
+          <Button label={`Delete ${p.id}…`} act={() => act(remove)} />
         </span>
       )}
     </li>
@@ -111,21 +58,24 @@ function OnePerson({ p }: { p: Person }) {
 }
 
 export function People({ people }: { people: Person[] }) {
-  const [adds, setAdds] = useState(false)
+  const [dialog, setDialog] = useState<{ of?: ContactPlace }>()
+  const contacts = useReceivers().filter((r) => !r.topic)
   return (
     <section aria-label="People">
       <Section name="People" n={people.length} />
       <ul>
-        {people.map((p) => (
-          <OnePerson key={p.id} p={p} />
-        ))}
+        {people
+          .toSorted((a, b) => a.id.localeCompare(b.id))
+          .map((p) => (
+            <OnePerson key={p.id} p={p} contacts={contacts} edit={(of) => setDialog({ of })} />
+          ))}
       </ul>
       {mayChange() && (
         <div class="part">
-          <Button main={!people.length} label="New person or contact…" act={() => setAdds(true)} />
+          <Button main={!people.length} label="New person or contact…" act={() => setDialog({})} />
         </div>
       )}
-      {adds && <ContactDialog people={people} close={() => setAdds(false)} />}
+      {dialog && <ContactDialog of={dialog.of} close={() => setDialog(undefined)} />}
     </section>
   )
 }

@@ -19,6 +19,8 @@ function formatOf(name: string): Intl.DateTimeFormat | undefined {
   }
 }
 
+export const findOwnZone = (): string => Intl.DateTimeFormat().resolvedOptions().timeZone
+
 /* A zone that the browser does not know is shown as UTC, under that name. */
 export function zoneOf(name: string): Zone {
   const format = formatOf(name)

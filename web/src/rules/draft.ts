@@ -1,7 +1,7 @@
 /* The rule that is being changed, and what it was. What was changed and not saved stands behind the "#" of the address: it survives a
  * reload, can be shared, and goes along to another member. The server does not see it. */
 import { useEffect, useState } from 'preact/hooks'
-import { taskOfTopic } from '../handlers/handler'
+import { taskOfTopic } from '../handlers/receivers'
 import { path } from '../route'
 import { call, type Refused } from '../server'
 import type { OnCallAnswer, Responses, Schemas } from '../types'

@@ -6,8 +6,8 @@ import { count } from '../format'
 import { useKeys } from '../keys'
 import { Button, Refusal, useTitle } from '../parts'
 import { go, path } from '../route'
-import { mayChange, useAnswer } from '../server'
-import type { Responses } from '../types'
+import { FileNotice } from '../screens/task_file'
+import { mayChange } from '../server'
 import { useBacktest } from './backtest'
 import { useCheck } from './check'
 import { changedLines } from './diff'
@@ -23,12 +23,6 @@ import { useValues, Values } from './values'
 import { VarFields } from './vars'
 import { wrongFields } from './wrong'
 
-/* The server deletes a task whose file is gone, so a task that a file has defined once still has it. */
-function useFile(id: string): string | undefined {
-  const versions = useAnswer<Responses['listVersions']>(id && `${path('tasks', id)}/versions`).value?.versions
-  return versions?.find((v) => v.program.startsWith('file '))?.program
-}
-
 export function Edit(source: Source) {
   const { id } = source
   const { base, rule, error, isChanged, changes, setBase, type, put } = useDraft(source)
@@ -38,7 +32,6 @@ export function Edit(source: Source) {
   const [range, setRange] = useState<Range>(Number(kept('days')) || 7)
   const [typedName, setName] = useState<string>()
   const [typedDatabase, setDatabase] = useState<string>() // of a new rule whose script names none
-  const file = useFile(id)
   const unheard = useUnheard(checked)
   const hasWrongField = wrongFields.use() > 0
   useTitle(id ? `Edit ${id}` : 'New rule')
@@ -100,11 +93,7 @@ export function Edit(source: Source) {
         {mayChange() && <span class="wide-only">{save}</span>}
       </div>
       <Refusal error={error} />
-      {file && (
-        <p class="say">
-          This task is defined by the {file}. The next reload of the server replaces what is saved here: change the file, too.
-        </p>
-      )}
+      <FileNotice id={id} />
       {rule && base && (
         <div class="split flowing">
           <section class="pane" aria-label="Rule">

@@ -53,9 +53,11 @@ const FROM = `stream
 const BEGIN = `dbrp "«db»"."«rp»"
 
 `
+const STATE = '{{ if eq .Level "OK" }}Resolved{{ else }}{{ .Level }}{{ end }}: '
+const VALUE = '«field» is {{ index .Fields "«field»"«digits» }}'
 const alert = (message: string, conditions: string): string => `    |alert()
         .id('{{ .TaskName }}:«id»')
-        .message('«id»: ${message}«more»')
+        .message('${STATE}«id»: ${message}«more»')
         ${conditions}
         .stateChangesOnly()
         .«to»('«topic»')
@@ -74,7 +76,7 @@ var warn = 80.0
 var crit = 95.0
 
 ${FROM}${alert(
-  '«field» is {{ index .Fields "«field»"«digits» }}',
+  VALUE,
   `.warn(lambda: "«field»" «sign» warn)
         .crit(lambda: "«field»" «sign» crit)`
 )}`
@@ -93,7 +95,7 @@ var least = 5m
 ${FROM}    |stateDuration(lambda: "«field»" «sign» crit)
         .as('held')
         .unit(1s)
-${alert('«field» is {{ .Level }}', '.crit(lambda: "held" >= int(least / 1s))')}`
+${alert(VALUE, '.crit(lambda: "held" >= int(least / 1s))')}`
   },
   {
     id: 'mean',
@@ -139,7 +141,7 @@ var silent = 5m
 
 ${FROM}    |deadman(0.0, silent«known»)
         .id('{{ .TaskName }}:«id»')
-        .message('«id»: {{ if eq .Level "OK" }}sends data again{{ else }}sends no data{{ end }}«more»')
+        .message('${STATE}«id»: {{ if eq .Level "OK" }}sends data again{{ else }}sends no data{{ end }}«more»')
         .stateChangesOnly()
         .«to»('«topic»')
 `
@@ -344,6 +346,12 @@ function whereOf(form: Form, entries: Entries): string {
   return terms.length ? `\n        .where(lambda: ${terms.join(' AND ')})` : ''
 }
 
+/* Rules that were saved without the state in their message have the entry `stateless`, and stay as they are. */
+function chooseScript(form: Form, { stateless }: Entries): string {
+  if (!stateless) return form.script
+  return form.script.replace(STATE, '').replace(VALUE, form.id === 'for_a_time' ? '«field» is {{ .Level }}' : VALUE)
+}
+
 const VARS = /^(var \w+ = )(-?[\d.]+(?:ms|[uµsmhdw])?)$/gm
 
 /* `values`: those of the vars, in their order; without them the usual ones. */
@@ -362,7 +370,9 @@ export function write(form: Form, entries: Entries, values: string[] = []): stri
     more: entries.more ? ` ${entries.more.trim()}` : ''
   }
   let i = 0
-  return form.script.replace(VARS, (_, before, usual) => before + (values[i++] ?? usual)).replace(/«(\w+)»/g, (_, name) => all[name] ?? '')
+  return chooseScript(form, entries)
+    .replace(VARS, (_, before, usual) => before + (values[i++] ?? usual))
+    .replace(/«(\w+)»/g, (_, name) => all[name] ?? '')
 }
 
 /* --- and back --- */
@@ -372,7 +382,8 @@ const literal = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\
 function readAs(form: Form, script: string): Entries | undefined {
   const seen = new Set<string>()
   const values: string[] = []
-  const pattern = form.script
+  const variant: Entries = script.includes(STATE) ? {} : { stateless: 'yes' }
+  const pattern = chooseScript(form, variant)
     .replace(VARS, '$1«#»')
     .split(/(«[\w#]+»)/)
     .map((part) => {
@@ -389,7 +400,7 @@ function readAs(form: Form, script: string): Entries | undefined {
   if (!found) return undefined
   for (const v of script.matchAll(VARS)) values.push(v[2] as string)
   const { db, rp, tags: names = '', more = '', where = '', known = '', id: _id, sign: _sign, ...rest } = found.groups ?? {}
-  const entries: Entries = { ...rest, database: `${db}.${rp}`, tags: names.replace(/'/g, ''), more: more.slice(1) }
+  const entries: Entries = { ...rest, ...variant, database: `${db}.${rp}`, tags: names.replace(/'/g, ''), more: more.slice(1) }
   entries.filter = writeFilters(readFilters(where))
   const hasChecks = !!names || form.entries.some((e) => e.kind === 'field')
   if (hasChecks && !(where + known).includes('isPresent("')) entries.unchecked = 'yes'

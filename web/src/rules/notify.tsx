@@ -2,9 +2,10 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { type Finding, useWarnings, Warning } from '../findings'
 import { useKinds } from '../handlers/fields'
-import { HandlerDialog, sendTest, useTopicHandlers } from '../handlers/handler'
+import { HandlerDialog, useTopicHandlers } from '../handlers/handler'
+import { TestDialog } from '../handlers/test_message'
 import { list, some } from '../members'
-import { Button, Refusal, say, useAction } from '../parts'
+import { Button } from '../parts'
 import { mayChange, useAnswer } from '../server'
 import type { Handler, OnCallAnswer } from '../types'
 import { type Entries, listOf, wrongWithName } from './forms'
@@ -58,7 +59,7 @@ export function Notify({ checked, form }: { checked: Checked | undefined; form?:
   const kinds = useKinds()
   const unheard = useUnheard(checked)
   const [adds, setAdds] = useState(false)
-  const [act, error] = useAction()
+  const [tests, setTests] = useState(false)
   const { to, topic: name = '' } = form?.entries ?? {}
   const topics = form ? (to === 'topic' ? [name] : []) : (checked?.alerts ?? []).map((a) => a.topic).filter(Boolean)
   const own = handlers.filter((h) => topics.includes(h.topic))
@@ -71,10 +72,6 @@ export function Notify({ checked, form }: { checked: Checked | undefined; form?:
   ]
   const choose = (value: string) =>
     form?.set({ ...form.entries, to: value.startsWith(SCHEDULE) ? 'onCall' : 'topic', topic: value.replace(SCHEDULE, '') })
-  const test = async () => {
-    for (const h of testable) await sendTest(h)
-    say(`${list(testable.map((h) => h.handler))} accepted a test message.`)
-  }
   if (!form && !topics.length) return unheard === undefined ? null : <Unheard topic={unheard} />
   return (
     <>
@@ -96,12 +93,12 @@ export function Notify({ checked, form }: { checked: Checked | undefined; form?:
         {mayChange() && (
           <div class="g">
             <Button label="New handler…" act={() => setAdds(true)} />
-            {testable.length > 0 && <Button label="Send a test message" act={() => act(test)} />}
+            {testable.length > 0 && <Button label="Send a test message…" act={() => setTests(true)} />}
             {form && !schedules.length && <a href="/oncall">New schedule</a>}
           </div>
         )}
       </div>
-      <Refusal error={error} />
+      {tests && <TestDialog handlers={testable} close={() => setTests(false)} />}
       {unheard !== undefined && <Unheard topic={unheard} />}
       {adds && <HandlerDialog topic={unheard || (form ? undefined : topics[0])} saved={choose} close={() => setAdds(false)} />}
     </>

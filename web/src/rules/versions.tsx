@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks'
 import { clock, count, now, since } from '../format'
 import { useKeys } from '../keys'
-import { Button, Refusal, say, useAction, useTitle } from '../parts'
+import { Button, focusSelectedRow, Refusal, say, useAction, useTitle } from '../parts'
 import { go, path, place, withQuery } from '../route'
 import { call, mayChange, useAnswer } from '../server'
 import { author } from '../take'
@@ -84,6 +84,7 @@ export function Versions({ id }: { id: string }) {
   const select = (by: number) => {
     const next = versions[Math.min(Math.max(at + by, 0), versions.length - 1)]
     if (next) go(withQuery({ version: `${next.version}` }), true)
+    focusSelectedRow()
   }
   const down = () => select(1)
   const up = () => select(-1)

@@ -5,7 +5,7 @@ import { cell } from '../cell'
 import { clock, number, since, title } from '../format'
 import { Button, copyLink, Mark, alertName as nameOfAlert, Refusal, State, useAction } from '../parts'
 import { cameFrom, go, path, withQuery } from '../route'
-import { mayChange, useAnswer } from '../server'
+import { mayRespond, useAnswer } from '../server'
 import { ownName, release, take } from '../take'
 import { silenceFrom } from '../terms'
 import type { AlertRow } from '../types'
@@ -59,18 +59,19 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
         {linked(text)} {open && !e.fold && more && <more.Now e={e} />}
       </p>
       {e.by?.note && <p class="muted">“{e.by.note}”</p>}
-      {open && mayChange() && (
+      {open && mayRespond() && (
         <div class="acts do">
           {e.by?.name === ownName() ? (
             <Button main label="Unacknowledge" act={() => act(() => release(e))} />
           ) : (
-            <Button main hint="a" label={e.by ? 'Take it over' : 'Acknowledge'} act={() => act(() => take([e]))} />
+            <Button main hint="a" label={e.by ? 'Take over' : 'Acknowledge'} act={() => act(() => take([e]))} />
           )}
           <Button hint="s" label={e.fold ? `Silence ${number(e.count)}…` : 'Silence…'} act={() => go(silenceFrom([e]))} />
+          {more && <more.End e={e} act={act} />}
           <Button hint="y" label="Copy link" act={copyLink} />
         </div>
       )}
-      {e.by && e.by.name === ownName() && mayChange() && (
+      {e.by && e.by.name === ownName() && mayRespond() && (
         <form
           class="note"
           onSubmit={(ev) => {

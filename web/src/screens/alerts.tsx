@@ -3,9 +3,24 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { clock, count, LEVELS, now, number, since, span } from '../format'
 import { useKeys } from '../keys'
 import { more } from '../lazy'
-import { addressOf, Button, copyLink, justDone, keyOf, Mark, Narrow, Refusal, Row, Section, State, useAction, useTitle } from '../parts'
+import {
+  addressOf,
+  Button,
+  copyLink,
+  focusSelectedRow,
+  justDone,
+  keyOf,
+  Mark,
+  Narrow,
+  Refusal,
+  Row,
+  Section,
+  State,
+  useAction,
+  useTitle
+} from '../parts'
 import { go, place, withQuery } from '../route'
-import { type Answer, away, mayChange, useAnswer, useMembers } from '../server'
+import { type Answer, away, mayChange, mayRespond, useAnswer, useMembers } from '../server'
 import { take } from '../take'
 import { silenceFrom } from '../terms'
 import { type AlertList, type ByLevel, type Handler, isMany, type State as Kind, type Level, SILENCES, type SilenceList } from '../types'
@@ -95,6 +110,7 @@ export function Alerts({ wide }: { wide: boolean }) {
     const at = selected ? rows.indexOf(selected) + by : 0
     const e = rows[Math.max(0, Math.min(rows.length - 1, at))]
     if (e) go(addressOf(e, search), true)
+    focusSelectedRow()
   }
   const chosen = marked.size ? rows.filter((e) => marked.has(keyOf(e))) : selected ? [selected] : []
   useKeys({
@@ -113,7 +129,7 @@ export function Alerts({ wide }: { wide: boolean }) {
     Enter: () => selected && go(addressOf(selected, search))
   })
   useKeys(
-    marked.size && mayChange()
+    marked.size && mayRespond()
       ? {
           a: () => act(() => take(chosen).then(() => setMarked(new Set()))),
           s: () => go(silenceFrom(chosen))
@@ -231,7 +247,7 @@ export function Alerts({ wide }: { wide: boolean }) {
               <span>
                 {cut && 'The first '}
                 {count(open, 'row')} {cut ? 'of' : open === 1 ? 'holds' : 'hold'}{' '}
-                {count(sum(list.counts.free) + sum(list.counts.taken), 'open event')}
+                {count(sum(list.counts.free) + sum(list.counts.taken), 'open alert')}
               </span>
             )
           )}

@@ -142,7 +142,7 @@ const Head = ({ m }: { m: Member }) => (
 export function Cluster() {
   place.use()
   const answer = useAnswer<{ members: Member[] } & Missing>('/cluster/figures', 'members', 5000)
-  const log = useAnswer<{ entries: LogEntry[] }>('/cluster/log?limit=60', 'members', 15_000)
+  const log = useAnswer<{ entries: LogEntry[] }>('/cluster/log?events=true&limit=60', 'members', 15_000)
   const [act, error] = useAction()
   const views = useViews()
   const members = answer.value?.members ?? []

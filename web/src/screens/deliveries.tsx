@@ -4,13 +4,14 @@ import { confirm } from '../ask'
 import { Bars } from '../bars'
 import { clock, count, number, took } from '../format'
 import { useKinds } from '../handlers/fields'
-import { HandlerDialog, sendTest, taskOfTopic } from '../handlers/handler'
+import { HandlerDialog, sendTest } from '../handlers/handler'
+import { describeConditions, describeDestination, taskOfTopic, useReceivers } from '../handlers/receivers'
 import { RouteDialog } from '../handlers/routing'
 import { nameOf } from '../members'
 import { Button, Mark, Refusal, Section, State, say, useAction, useTitle, wide } from '../parts'
 import { go, path, place, withQuery } from '../route'
 import { call, drop, isGone, mayChange, useAnswer, useMembers } from '../server'
-import type { Delivery, Handler, Missing } from '../types'
+import type { Delivery, Handler, Missing, Receiver } from '../types'
 
 const SHOWN = 50
 const TOPIC = 'ops' // that of new rules
@@ -20,7 +21,7 @@ const STATES = { failing: 'refuses', slow: 'slow', works: 'works', idle: 'nothin
 function verdict(handlers: Handler[], lost = 0): string {
   const bad = handlers.filter((h) => h.state === 'failing')
   const first = bad[0]
-  const gone = lost ? `. ${count(lost, 'notification')} did not arrive.` : ''
+  const gone = lost ? `. ${count(lost, 'dead letter')}.` : ''
   if (!first) return handlers.length ? `All handlers answer${gone}` : 'There are no handlers: nobody is notified'
   return (bad.length > 1 ? `${bad.length} handlers refuse` : `${first.handler} refuses since ${clock(first['failing-since'])}`) + gone
 }
@@ -31,14 +32,20 @@ function lastAnswer(h: Handler): string {
   return h.state !== 'failing' ? took(h.last.duration) : status ? `${status} ${answer ?? ''}` : error
 }
 
+type Row = Handler & { topics: string[]; gets: string; to: string }
+
 /* What serves several topics is one row, as long as it does the same for all. */
-function together(handlers: Handler[]): (Handler & { topics: string[] })[] {
-  const rows = new Map<string, Handler & { topics: string[] }>()
+function together(handlers: Handler[], receivers: Receiver[]): Row[] {
+  const byName = new Map(receivers.map((r) => [`${r.topic}/${r.handler}`, r]))
+  const rows = new Map<string, Row>()
   for (const h of handlers) {
-    const key = h.state === 'failing' ? `${h.topic}/${h.handler}` : `${h.handler} ${h.kind} ${h.state === 'slow'}`
+    const name = `${h.topic}/${h.handler}`
+    const r = byName.get(name)
+    const [gets, to] = r ? [describeConditions(r) || 'all alerts', describeDestination(r)] : ['', h.kind]
+    const key = h.state === 'failing' ? name : `${h.handler} ${gets} ${to} ${h.state === 'slow'}`
     const row = rows.get(key)
     if (!row) {
-      rows.set(key, { ...h, topics: [h.topic] })
+      rows.set(key, { ...h, topics: [h.topic], gets, to })
       continue
     }
     row.topics.push(h.topic)
@@ -56,6 +63,8 @@ function together(handlers: Handler[]): (Handler & { topics: string[] })[] {
   }
   return [...rows.values()]
 }
+
+const listTopics = ({ topics }: Row): string => (topics.length > 4 ? `${topics.length} topics` : topics.join(', '))
 
 const settingsOf = ({ topic, handler }: { topic: string; handler: string }): string => withQuery({ topic, handler })
 
@@ -216,7 +225,7 @@ function One({ d }: { d: Delivery }) {
 }
 
 /* A row for several topics has a handler of each. */
-function Name({ h }: { h: Handler & { topics: string[] } }) {
+function Name({ h }: { h: Row }) {
   const topics = mayChange() ? h.topics.filter((topic) => topic && !taskOfTopic(topic)) : []
   const link = (topic: string, text: string) => (
     <button key={topic} type="button" class="text go" onClick={() => go(settingsOf({ ...h, topic }), true)}>
@@ -263,6 +272,7 @@ export function Deliveries() {
     setChanged(next)
   }
   const all = handlers.value?.handlers ?? []
+  const receivers = useReceivers()
   const changing = all.find((h) => h.topic === query.get('topic') && h.handler === query.get('handler'))
   const closeDialog = () => go(withQuery({ new: '', topic: '', handler: '' }), true)
   const behind = all.reduce((sum, h) => sum + (h.waiting ?? 0), 0)
@@ -306,12 +316,13 @@ export function Deliveries() {
       {mayChange() && changing && <HandlerDialog key={settingsOf(changing)} of={changing} close={closeDialog} />}
       {all.length > 0 && !event && (
         <div>
-          <table class="wide-rows">
+          <table class="wide-rows handlers" aria-label="Who gets what">
             <thead>
               <tr>
                 <th>Handler</th>
-                <th class="desk">Kind</th>
                 <th class="desk">Topics</th>
+                <th class="desk">Gets</th>
+                <th class="desk">Sends to</th>
                 <th>State</th>
                 <th>Last answer</th>
                 <th class="desk">Waiting</th>
@@ -321,13 +332,17 @@ export function Deliveries() {
               </tr>
             </thead>
             <tbody>
-              {together(all).map((h) => (
+              {together(all, receivers).map((h) => (
                 <tr key={`${h.topic}/${h.handler}`}>
                   <td>
                     <Name h={h} />
+                    <p class="phone muted">
+                      {listTopics(h)}: {h.gets} → {h.to}
+                    </p>
                   </td>
-                  <td class="desk muted">{h.kind}</td>
-                  <td class="desk">{h.topics.length > 4 ? `${h.topics.length} topics` : h.topics.join(', ')}</td>
+                  <td class="desk wraps">{listTopics(h)}</td>
+                  <td class="desk wraps">{h.gets}</td>
+                  <td class="desk wraps">{h.to}</td>
                   <td class={h.state === 'failing' ? 'bad' : 'muted'}>
                     {h.kind === 'oncall' && h.state === 'idle' ? <a href="/oncall">notifies a schedule</a> : STATES[h.state]}{' '}
                     {h.state === 'failing' && `since ${clock(h['failing-since'])}`}

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import { clock, now, span } from '../format'
 import { list } from '../members'
 import { alertName, Button, Refusal, say, useAction } from '../parts'
-import { call, mayChange, useAnswer } from '../server'
+import { call, mayRespond, useAnswer } from '../server'
 import { author, named } from '../take'
 import type { AlertRow, Escalation as Of, OnCallAnswer } from '../types'
 
@@ -49,7 +49,7 @@ export function Escalation({ e }: { e: AlertRow }) {
         <Steps key={of.schedule} of={of} />
       ))}
       <Refusal error={error} what="Not done." />
-      {mayChange() && (
+      {mayRespond() && (
         <div class="acts">
           <Button
             label="Escalate now"

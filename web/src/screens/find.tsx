@@ -3,13 +3,14 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Dialog } from '../ask'
 import { clock, count, duration, LEVELS, now, number, since, span, word } from '../format'
+import { describeConditions, describeDestination, nameReceiver, taskOfTopic, useReceivers } from '../handlers/receivers'
 import { addressOf, Mark, taskOf } from '../parts'
 import { go, path } from '../route'
-import { mayChange, useAnswer } from '../server'
+import { mayRespond, useAnswer } from '../server'
 import { literal, tagName } from '../terms'
-import type { AlertList, AlertRow, History, Level, Task, Watching } from '../types'
+import type { AlertList, AlertRow, History, Level, OnCallAnswer, Task, Watching } from '../types'
 
-const SHOWN = 8 // tasks of a group
+const SHOWN = 8 // hits of a group
 
 interface Hit {
   to: string
@@ -22,8 +23,10 @@ interface Hit {
 const SCREENS: Hit[] = [
   { to: '/', name: 'Alerts' },
   { to: '/silences', name: 'Silences' },
+  { to: '/timeline', name: 'Timeline' },
   { to: '/tasks', name: 'Tasks' },
   { to: '/deliveries', name: 'Deliveries' },
+  { to: '/oncall', name: 'On call' },
   { to: '/cluster', name: 'Cluster' }
 ]
 
@@ -46,6 +49,11 @@ export function Find({ close }: { close: () => void }) {
     some ? ask('/alerts/history', { filter: typed, limit: '20', from: new Date(Math.floor(now() / 864e5 - 30) * 864e5).toISOString() }) : ''
   ).value
 
+  const handlers = useReceivers().filter((r) => r.topic && !taskOfTopic(r.topic))
+  const { schedules = [], people = [] } = useAnswer<OnCallAnswer>('/oncall').value ?? {}
+  const keepMatches = (all: Hit[]) =>
+    all.filter((hit) => some && `${hit.name} ${hit.text}`.toLowerCase().includes(typed.toLowerCase())).slice(0, SHOWN)
+
   const first = alerts?.events[0]
   const tag = Object.entries(alerts?.events[0]?.tags ?? {}).find(([, v]) => v.toLowerCase().includes(typed.toLowerCase()))
   const named = tasks?.tasks.map((t) => t.id)
@@ -60,7 +68,7 @@ export function Find({ close }: { close: () => void }) {
     [
       'Do',
       [
-        ...(some && alerts?.total && mayChange()
+        ...(some && alerts?.total && mayRespond()
           ? [
               tag
                 ? {
@@ -96,6 +104,23 @@ export function Find({ close }: { close: () => void }) {
       })
     ],
     [
+      'Handlers',
+      keepMatches(
+        handlers.map((r) => ({
+          to: ask('/deliveries', { topic: r.topic, handler: r.handler }),
+          name: nameReceiver(r),
+          text: `${describeDestination(r)} ${describeConditions(r)}`
+        }))
+      )
+    ],
+    [
+      'On call',
+      keepMatches([
+        ...schedules.map((s) => ({ to: '/oncall', name: s.id, text: 'schedule' })),
+        ...people.map((p) => ({ to: '/oncall', name: p.id, text: 'person' }))
+      ])
+    ],
+    [
       'Earlier',
       (earlier?.changes ?? [])
         .filter((c) => c.level === 'OK')
@@ -110,7 +135,7 @@ export function Find({ close }: { close: () => void }) {
     ],
     [
       'Screens',
-      [...SCREENS, ...(mayChange() ? [{ to: '/silences/new', name: 'New silence' }] : [])].filter((s) =>
+      [...SCREENS, ...(mayRespond() ? [{ to: '/silences/new', name: 'New silence' }] : [])].filter((s) =>
         s.name.toLowerCase().includes(text.trim().toLowerCase())
       )
     ]
@@ -135,7 +160,7 @@ export function Find({ close }: { close: () => void }) {
           aria-controls="hits"
           aria-activedescendant={hits.length ? `hit${chosen}` : undefined}
           aria-label="Find anything"
-          placeholder="A host, a task, an alert"
+          placeholder="A host, an alert, a task, a handler"
           value={text}
           onInput={(e) => {
             setText(e.currentTarget.value)

@@ -6,11 +6,12 @@ import { list } from '../members'
 import { Button, copyLink, Mark, Refusal, Row, Section, State, useAction } from '../parts'
 import { Plot } from '../plot'
 import { go, place } from '../route'
-import { mayChange, useAnswer } from '../server'
+import { mayRespond, useAnswer } from '../server'
 import { ownName, release, take } from '../take'
 import { silenceFrom } from '../terms'
 import type { AlertList, AlertRow, Moment, OneIncident } from '../types'
 import { Back, Name } from './alert'
+import { End } from './end'
 import { Escalation } from './escalation'
 
 const FEW = 20 // alerts that are shown at first
@@ -90,9 +91,10 @@ function Actions({ e, alerts }: { e: AlertRow; alerts: AlertRow[] }) {
         {mine ? (
           <Button main label="Unacknowledge" act={() => act(() => release(e))} />
         ) : (
-          <Button main hint="a" label={e.by ? 'Take it over' : 'Acknowledge'} act={() => act(() => take([e]))} />
+          <Button main hint="a" label={e.by ? 'Take over' : 'Acknowledge'} act={() => act(() => take([e]))} />
         )}
         <Button hint="s" label="Silence…" act={() => go(silenceFrom(alerts.length > 1 && alerts.length <= REGEX ? alerts : [e]))} />
+        <End e={e} act={act} />
         <Button hint="y" label="Copy link" act={copyLink} />
       </div>
       {mine && (
@@ -153,7 +155,7 @@ export function Incident({ id, row }: { id: string; row: AlertRow | undefined })
               {!it.ended && `${it.open} of ${count(it.alerts, 'alert')} ${it.open === 1 ? 'is' : 'are'} open. `}
               {it.reason}
             </p>
-            {row && open.length > 0 && mayChange() && <Actions e={row} alerts={open} />}
+            {row && open.length > 0 && mayRespond() && <Actions e={row} alerts={open} />}
           </div>
           {row && <Escalation e={row} />}
           {it.alerts > 1 && <Opened of={it.curve} />}

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { Refusal, useAction, useTitle } from '../parts'
+import { moveFocus, Refusal, useAction, useTitle } from '../parts'
 import { call, me, refresh, refused, signIn, whoAmI } from '../server'
 
 /* first: nothing was shown yet */
@@ -33,7 +33,14 @@ export function Login({ first }: { first: boolean }) {
         </p>
         <label>
           Name
-          <input class="field" autocomplete="username" required value={name} onInput={(e) => setName(e.currentTarget.value)} />
+          <input
+            ref={moveFocus}
+            class="field"
+            autocomplete="username"
+            required
+            value={name}
+            onInput={(e) => setName(e.currentTarget.value)}
+          />
         </label>
         <label>
           Password

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { clock, duration, now, number, since, span, title, took } from '../format'
 import { useKeys } from '../keys'
 import { list } from '../members'
-import { addressOf, Button, Mark, alertName as nameOfAlert, Refusal, taskOf } from '../parts'
+import { addressOf, Button, locateExplanation, Mark, alertName as nameOfAlert, Refusal, taskOf } from '../parts'
 import { Plot } from '../plot'
 import { go, path } from '../route'
 import { mayChange, useAnswer, useMembers } from '../server'
@@ -12,6 +12,8 @@ import { asWord } from '../terms'
 import type { AlertList, AlertRow, Change, Delivery, Explanation, History, Receivers } from '../types'
 import { Away, linked } from './alert'
 import { Escalation } from './escalation'
+
+export { End } from './end'
 
 const DAYS = 86_400_000
 
@@ -139,7 +141,7 @@ const WORDS: Record<string, string> = { sent: 'Sent', retrying: 'Not accepted ye
 
 const useExplanation = (e: AlertRow) => {
   const task = taskOf(e)
-  return useAnswer<Explanation>(task && `${path('explain', task)}?event=${encodeURIComponent(e.id)}`, 'alerts', 15_000)
+  return useAnswer<Explanation>(task && locateExplanation(e), 'alerts', 15_000)
 }
 
 /* The message is that of the moment when the level changed. Nothing, while it has the value of now. */

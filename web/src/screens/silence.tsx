@@ -1,11 +1,12 @@
 /* What will this silence hit? The list on the left follows the form. */
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Bars } from '../bars'
 import { clock, count, now, number, span, title } from '../format'
 import { useKeys } from '../keys'
-import { Button, copy, Key, Mark, Narrow, Refusal, Row, Section, say, useAction, useTitle, wide } from '../parts'
+import { findOwnZone } from '../oncall/zone'
+import { Button, copy, Key, Mark, moveFocus, Narrow, Refusal, Row, Section, say, useAction, useTitle, wide } from '../parts'
 import { cameFrom, go, place } from '../route'
-import { call, drop, mayChange, me, useAnswer } from '../server'
+import { call, drop, mayRespond, me, useAnswer } from '../server'
 import { myName } from '../take'
 import { addTo, conditions, describe, parse, show, type Term, termsIn, termsOfOne } from '../terms'
 import { type AlertList, type AlertRow, type Level, type Preview, SILENCES, type Silence, type SilenceList } from '../types'
@@ -135,13 +136,11 @@ function Where({
   )
 }
 
-const ownZone = (): string => Intl.DateTimeFormat().resolvedOptions().timeZone
-
 /* As the address has it: days/from/to/begin/end. Nothing: it does not say when. */
 function between(when: string): Partial<Silence> | undefined {
   const [days, from, to, begin, end] = when.split('/')
   const ends = { ...(begin ? { starts: new Date(begin).toISOString() } : {}), ...(end ? { expires: new Date(end).toISOString() } : {}) }
-  if (from && to) return { windows: [{ ...(days ? { days } : {}), from, to }], zone: ownZone(), ...ends }
+  if (from && to) return { windows: [{ ...(days ? { days } : {}), from, to }], zone: findOwnZone(), ...ends }
   return end ? ends : undefined
 }
 
@@ -192,6 +191,8 @@ export function NewSilence() {
   const line = command(whole)
   const possible = terms.length > 0 && levels.length > 0 && !!(choice || other)
   useTitle('New silence')
+  // The first empty field. On a phone, the keyboard would cover the form of an alert, which needs no typing.
+  useLayoutEffect(() => moveFocus(finer ? document.getElementById(terms.length ? 'why' : 'where') : null), [])
 
   // Saved again, here or at another member, as no answer came, it is the same silence.
   const [id, setId] = useState(query.get('as') ?? '')
@@ -230,7 +231,11 @@ export function NewSilence() {
       <section class="pane" aria-label="What it hits">
         <div class="verdict" aria-live="polite">
           <h1>
-            {!terms.length ? 'Say what is to be silent' : p ? `${count(p.hits, 'open alert')} would be silent` : 'Looking what it hits'}
+            {!terms.length
+              ? 'Choose the alerts to silence'
+              : p
+                ? `${count(p.hits, 'open alert')} would be silent`
+                : 'Searching for matching alerts'}
           </h1>
         </div>
         <Refusal error={preview.error} />
@@ -340,7 +345,7 @@ export function NewSilence() {
         <div class="fl">
           <span />
           <div class="acts do">
-            <button type="button" class="b main" disabled={!possible || !mayChange()} onClick={save}>
+            <button type="button" class="b main" disabled={!possible || !mayRespond()} onClick={save}>
               <span>
                 Silence {hits}{' '}
                 <span class="desk">{choice && (choice.label.startsWith('until') ? choice.label : `for ${choice.label}`)}</span>
@@ -408,7 +413,7 @@ const daysOf = (days = 'each day'): string => (days.length > 7 && WEEK.includes(
 
 function until(s: Silence): string {
   const end = s.until ? 'until OK' : s.expires ? `until ${clock(s.expires)}` : 'until it is ended'
-  const zone = s.zone && s.zone !== ownZone() ? ` (${s.zone})` : ''
+  const zone = s.zone && s.zone !== findOwnZone() ? ` (${s.zone})` : ''
   const from = Date.parse(s.starts ?? '') > now() ? [`from ${clock(s.starts)}`] : []
   return [...(s.windows ?? []).map((w) => `${daysOf(w.days)} ${w.from} to ${w.to}${zone}`), ...from, end].join(', ')
 }
@@ -447,7 +452,7 @@ export function Silences() {
                 : 'Nothing is silenced'}
         </h1>
         {(total > 10 || filter) && <Narrow value={filter} />}
-        {mayChange() && <Button main hint="n" label="New silence" act={() => go('/silences/new')} />}
+        {mayRespond() && <Button main hint="n" label="New silence" act={() => go('/silences/new')} />}
       </div>
       <Refusal error={error ?? answer.error} />
       {total > all.length && <p class="pad muted">The {number(all.length)} that end first.</p>}
@@ -480,7 +485,7 @@ export function Silences() {
                 <td class="desk msg">{s.comment}</td>
                 <td class="desk msg">{s.author}</td>
                 <td class="r">
-                  {mayChange() && (
+                  {mayRespond() && (
                     <span class="g">
                       {s.expires && !s.until && <Button label="2 h more" act={() => act(() => more(s))} />}
                       <Button label="End it" act={() => act(() => end(s))} />

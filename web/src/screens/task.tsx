@@ -1,13 +1,14 @@
-/* One task: the way of its points, and why it alerted, or did not. */
+/* One task: its pipeline, and why it alerted, or did not. */
 import { useEffect } from 'preact/hooks'
 import { ask } from '../ask'
 import { clock, LEVELS, number } from '../format'
 import { useKeys } from '../keys'
-import { Button, copyLink, Refusal, useAction, useTitle } from '../parts'
+import { Button, copyLink, Refusal, say, useAction, useTitle } from '../parts'
 import { go, path, place, withQuery } from '../route'
-import { call, mayChange, useAnswer, useMembers } from '../server'
+import { call, drop, mayChange, useAnswer, useMembers } from '../server'
 import type { AlertList, Explanation, Task } from '../types'
 import { Cost, Flow, useRates } from './flow'
+import { FileNotice } from './task_file'
 import { Changes, Reason } from './why'
 
 const EVERY = 5000
@@ -55,6 +56,12 @@ export function OneTask({ id }: { id: string }) {
     if (on && !(await ask(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.`, id))) return
     await call('PATCH', path('tasks', id), { status: on ? 'disabled' : 'enabled' })
   }
+  const remove = async () => {
+    if (!(await ask(`Delete ${id}`, 'Its script and versions are deleted, and its alerts end. Type its name.', id))) return
+    await drop(path('tasks', id))
+    say(`${id} is deleted.`)
+    go('/tasks')
+  }
   return (
     <main class="task">
       <div class="verdict">
@@ -63,13 +70,15 @@ export function OneTask({ id }: { id: string }) {
         <Button hint="v" label="Versions" act={() => go(`${path('tasks', id)}/versions`)} />
         {t && mayChange() && <Button hint="e" label="Edit" act={() => go(`${path('tasks', id)}/edit`)} />}
         {t && mayChange() && <Button label={on ? 'Disable…' : 'Enable'} act={() => act(toggle)} />}
+        {t && mayChange() && <Button label="Delete…" act={() => act(remove)} />}
         <Button hint="y" label="Copy link" act={copyLink} />
       </div>
       <Refusal error={error ?? task.error} />
+      {t && mayChange() && <FileNotice id={id} />}
       <div class={why ? 'split flowing asked' : 'split flowing'}>
-        <section class="pane" aria-label="Way of the points">
+        <section class="pane" aria-label="Pipeline">
           <div class="pad">
-            <h2>Way of the points</h2>
+            <h2>Pipeline</h2>
             <p class="muted">Counts are live.{why?.at && ` Grey: ${why.event} at ${clock(why.at, true)}.`}</p>
           </div>
           {e ? <Flow nodes={e.nodes} why={why} script={t?.script ?? ''} rate={rate} /> : on && <Refusal error={answer.error} />}

@@ -132,8 +132,10 @@ function List() {
                     Alerts, 7 d
                   </th>
                   <th class="r phone">Alerts, 7 d</th>
-                  <th class="r">Messages</th>
-                  <th class="r desk">Over in 5 min</th>
+                  <th class="r">Notifications</th>
+                  <th class="r desk" title="The share of alerts that ended within 5 minutes">
+                    Short alerts
+                  </th>
                   <th class="r desk">Series</th>
                   <th class="r desk">Points a minute</th>
                   <th class="r desk">Processor</th>
@@ -154,7 +156,7 @@ function List() {
           <span class="muted">
             {number(page * PAGE + 1)} to {number(page * PAGE + list.tasks.length)} of {number(list.total)}
           </span>
-          <Button label="Before" disabled={!page} act={() => go(withQuery({ page: page > 1 ? `${page - 1}` : '' }))} />
+          <Button label="Previous" disabled={!page} act={() => go(withQuery({ page: page > 1 ? `${page - 1}` : '' }))} />
           <Button label="Next" disabled={(page + 1) * PAGE >= list.total} act={() => go(withQuery({ page: `${page + 1}` }))} />
         </p>
       )}

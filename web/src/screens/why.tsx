@@ -21,7 +21,7 @@ const NEEDS = { CRITICAL: 'Critical', WARNING: 'A warning', INFO: 'A notice' }
 /* "used was 84. A warning needs more than 85." */
 export const sentence = (why: Why): string =>
   why.sentence
-    ? `${why.sentence.replace(/(?<=was |than |least |most )-?\d+\.\d+$|(?<=was )-?\d+\.\d+/g, (n) => number(Number(n))).replace(/: (CRITICAL|WARNING|INFO) needs/, (_, l: 'INFO') => `. ${NEEDS[l]} needs`)}.`
+    ? `${why.sentence.replace(/(?<=was |than |least |most )-?\d+\.\d+(?=$| for )|(?<=was )-?\d+\.\d+/g, (n) => number(Number(n))).replace(/: (CRITICAL|WARNING|INFO) needs/, (_, l: 'INFO') => `. ${NEEDS[l]} needs`)}.`
     : `${title(why.level ?? 'OK')}: its conditions compare no numbers.`
 
 function Question({ why }: { why: Why }) {
