@@ -68,7 +68,7 @@ static const struct kap_prop http_props[] = {
     KEY(STRING, struct kap_config_http, advertise_address, "advertise-address",
         "Address of the API that other members show to users. Default: hostname and the port of bind-address."),
     KEY(STRING, struct kap_config_http, console_url, "console-url",
-        "URL of the web page, such as \"https://kapacitor.example.org\", for links in notifications. Of several "
+        "URL of the console, such as \"https://kapacitor.example.org\", for links in notifications. Of several "
         "members: separated by commas. Without it, notifications have no links."),
     KEY(STRINGS, struct kap_config_http, allowed_origins, "allowed-origins",
         "Web sites whose pages may call the API, such as \"https://grafana.example.org\", and other host names of this "
@@ -139,7 +139,7 @@ static enum kap_status check_http(const void *config, struct kap_error *err)
                           KAP_STR_ARG(address));
 }
 static const struct kap_section http_section = { .name = "http",
-                                                 .doc = "The HTTP API and the web page.",
+                                                 .doc = "The HTTP API and the console.",
                                                  .page = "operation/security.md",
                                                  .size = sizeof(struct kap_config_http),
                                                  .init = http_init,

@@ -178,7 +178,8 @@ class Answers(unittest.TestCase):
         b.click('input[name=by]')
         b.type('ann <b>')
         b.press('Enter')
-        b.sees('Done: acknowledged by ann <b>.', 'Take it over', 'Unacknowledge')
+        b.sees('Done: acknowledged by ann <b>.', 'Acknowledged by you', 'Unacknowledge')
+        self.assertNotIn('Take over', b.text())
         self.assertEqual(self.state('db-3')[:2], ('taken', 'ann <b>'))
         # Somebody else takes it on the console. The same request again changes nothing.
         seen = b.eval('document.querySelector("[name=seen]").value')
@@ -187,7 +188,7 @@ class Answers(unittest.TestCase):
             self.assertEqual(self.a.request('POST', path_of(link), form), (409, 'Nothing was changed: acknowledged by ben.\n'))
         self.assertEqual(self.state('db-3')[:2], ('taken', 'ben'))
         b.open(link)
-        b.sees('acknowledged by ben')
+        b.sees('acknowledged by ben', 'Take over')
         self.assertEqual(b.eval('document.querySelector("[name=by]").value'), 'ann <b>')
         b.click('button[value=release]')
         b.sees('Done: not acknowledged.')

@@ -26,7 +26,7 @@ static const struct kap_prop props[] = {
     KAP_OPTION(STRING, title, "title", "title",
                "Title of the notification. Default: the first line of a default text, else the event ID."),
     KAP_OPTION(STRING, click, "click", "click",
-               "URL that is opened when the notification is tapped. Default: the alert on the web page."),
+               "URL that is opened when the notification is tapped. Default: the alert on the console."),
     KAP_OPTION(STRINGS, tags, "tags", "tags", "Tags and emoji codes. Default: one for the level."),
     KAP_OPTION(INT, priority, "priority", "priority", "1 (lowest) to 5; by the level when 0."),
     KAP_PROPS_END,

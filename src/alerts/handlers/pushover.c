@@ -24,7 +24,7 @@ static const struct kap_prop props[] = {
     KAP_SENSITIVE_OPTION(user_key, "userKey", "user-key", "User or group. Default: that of the configuration."),
     KAP_OPTION(STRING, device, "device", "device", "Devices, separated by commas. Default: all."),
     KAP_OPTION(STRING, title, "title", "title", "Title of the message."),
-    KAP_OPTION(STRING, url, "URL", "url", "A link shown with the message. Default: the alert on the web page."),
+    KAP_OPTION(STRING, url, "URL", "url", "A link shown with the message. Default: the alert on the console."),
     KAP_OPTION(STRING, url_title, "URLTitle", "url-title", "Text of the link."),
     KAP_OPTION(STRING, sound, "sound", "sound", "Sound that is played."),
     KAP_OPTION(FLAG, emergency, "emergency", "emergency", "CRITICAL events sound again until a user confirms them."),

@@ -21,6 +21,7 @@ static const char style[] =
     "form{display:grid;gap:.75rem;margin:1.5rem 0}label{color:var(--ink-2)}"
     "input,button{box-sizing:border-box;width:100%;min-height:3rem;font:inherit;border:1px solid var(--line);"
     "border-radius:.375rem;padding:0 .75rem;background:var(--paper);color:var(--ink)}"
+    "button:disabled{border-style:dashed;color:var(--ink-2);cursor:default}"
     "button{font-weight:600;cursor:pointer}.main{background:var(--ink);color:var(--paper)}a{color:inherit}";
 
 static const struct {
@@ -135,7 +136,10 @@ static void add_form(const struct answer_view *v, enum answer_action first, stru
     add_name(v, name, out);
     if (first == ANSWER_SILENCE)
         add_button(silence, NULL, true, out);
-    add_button(ANSWER_TAKE, v->by.n ? "Take it over" : NULL, first != ANSWER_SILENCE, out);
+    if (v->by.n && kap_str_eq(v->by, name)) /* The button keeps its place, so a second tap hits no other one. */
+        kap_buf_adds(out, "<button disabled>Acknowledged by you</button>\n");
+    else
+        add_button(ANSWER_TAKE, v->by.n ? "Take over" : NULL, first != ANSWER_SILENCE, out);
     if (v->by.n)
         add_button(ANSWER_RELEASE, NULL, false, out);
     if (first != ANSWER_SILENCE)

@@ -5,7 +5,8 @@ import { useAnswer } from '../server'
 import type { Responses } from '../types'
 
 export function FileNotice({ id }: { id: string }) {
-  const file = useAnswer<Responses['listVersions']>(id && `${path('tasks', id)}/versions`).value?.file
+  const versions = useAnswer<Responses['listVersions']>(id && `${path('tasks', id)}/versions`).value?.versions
+  const file = versions?.find((v) => v.program.startsWith('file '))?.program.slice('file '.length)
   return file ? (
     <Warning>
       <span>
