@@ -263,7 +263,8 @@ static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const 
     size_t i = 0;
     while (i < KAP_COUNT(wanted) && strcmp(service, wanted[i]) != 0)
         i++;
-    if (i == KAP_COUNT(wanted))
+    const bool names_leader = strcmp(msg, "this member delivers the cluster's alerts") == 0;
+    if (i == KAP_COUNT(wanted) && !names_leader)
         return;
     KAP_AUTO_BUF struct kap_buf fields = { 0 }, record = { 0 };
     struct kap_json j;

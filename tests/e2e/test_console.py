@@ -570,7 +570,7 @@ class Console(unittest.TestCase):
     def test_the_cluster(self):
         b = self.open('/cluster', 'All 3 members answer', 'serverB', 'delivers', 'What happened')
         b.until('document.querySelectorAll(".curve polyline").length == 3', 5)
-        b.sees('member is listed')
+        b.sees('member is listed', "this member delivers the cluster's alerts")
         self.assertNotIn('cluster ID changed', b.text())
         self.shown('cluster')
 

@@ -59,6 +59,8 @@ export async function call<T>(method: string, path: string, body?: unknown): Pro
   try {
     value = text && JSON.parse(text)
   } catch {
+    if (me.value?.login === 'proxy' && [401, 403].includes(answer.status))
+      throw new Refused(400, 'Your single sign-on has ended. Reload the page.')
     value = { error: text.trim() }
   }
   if (answer.ok) {

@@ -326,8 +326,10 @@ struct notes {
 /* The lines of the log that tell an operator about the members, and not about the protocols. */
 static bool is_event(const struct kap_history_note *n)
 {
-    static const char *const texts[] = { "started",         "member is listed", "member is not listed any more",
-                                         "member is alive", "member has left",  "this member is the leader" };
+    static const char *const texts[] = {
+        "started",         "member is listed", "member is not listed any more",
+        "member is alive", "member has left",  "this member delivers the cluster's alerts"
+    };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         if (kap_str_is(n->text, texts[i]))
             return true;
