@@ -22,6 +22,7 @@ programs = {
         'main.c',
         'oncall.c',
         'replay.c',
+        'rules.c',
         'server.c',
         'services.c',
         'show.c',

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "commands.h"
 #include "findings.h"
+#include "rules.h"
 
 #include <stdio.h>
 
@@ -154,7 +155,9 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
     struct kap_error err;
     if (definitions_find(wanted, d->kind, d->id) || has_failed(r, d))
         return;
-    if (!prune || !wanted->has_folder[d->kind] || wanted->ignored[d->kind])
+    const bool is_complete = rules_has_generated(d) ? rules_are_complete(wanted)
+                                                    : wanted->has_folder[d->kind] && !wanted->ignored[d->kind];
+    if (!prune || !is_complete)
         report(r, APPLY_LEFT, d, "");
     else if (!given.plan && drop(c, d, &err) != KAP_OK)
         report_failure(r, d, err.msg);
@@ -211,6 +214,12 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         if (wanted->ignored[kind])
             report_layout(r, wanted->ignored[kind], DEFINITIONS_IN_SUBFOLDER);
+    if (wanted->rules.ignored)
+        report_layout(r, wanted->rules.ignored, DEFINITIONS_IN_SUBFOLDER);
+    for (size_t i = 0; i < json_array_size(wanted->rules.warnings); i++) {
+        const json_t *warning = json_array_get(wanted->rules.warnings, i);
+        warn_of_layout(r, kap_json_get_cstr(warning, "place"), kap_json_get_cstr(warning, "message"));
+    }
 }
 
 /* Errors count only in a plan. Otherwise the server reports them when it refuses the change. */
@@ -220,6 +229,7 @@ static void validate(struct kap_client *c, const struct definitions *wanted, str
     if (given.plan)
         json_object_set(proposal, "configures", r->sections);
     json_t *findings = findings_fetch(c, proposal);
+    rules_shorten_findings(wanted, findings);
     size_t i;
     json_array_foreach(findings, i, finding)
     {

@@ -9,6 +9,7 @@
 #include "server/registry.h"
 #include "config/definitions/definitions.h"
 #include "lang/tick/tick.h"
+#include "tasks/rule_files.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,7 +18,7 @@
 enum { EXIT_FAILURE_OF_RULE = 1, EXIT_TOO_MANY = 2 };
 
 static struct {
-    const char *last, *from, *to, *compare, *values, *show, *longer, *data, *influxdb, *at_most, *vars;
+    const char *last, *from, *to, *compare, *values, *show, *longer, *data, *influxdb, *at_most, *vars, *alert;
     bool refresh;
     struct kap_flag_list dbrps;
 } opt;
@@ -306,13 +307,26 @@ static enum kap_status run_on_server(struct kap_client *c, const struct kap_back
 
 /* --- the result --- */
 
-/* The exit code: there may be fewer notifications than in the one before, and still too many. Where no handler is known, as
- * for a topic with -data, each event may become one. */
+/* Where no handler is known, as for a topic with -data, each event may become a notification. */
+static const char *choose_count(const json_t *rule)
+{
+    return json_object_size(json_object_get(rule, "handlers")) ? "notifications" : "events";
+}
+
+static int check_count(int64_t n, const char *counted, int64_t at_most)
+{
+    if (n <= at_most)
+        return 0;
+    fprintf(stderr, "%" PRId64 " %s are more than %" PRId64 "\n", n, counted, at_most);
+    return EXIT_TOO_MANY;
+}
+
+/* The exit code: there may be fewer notifications than in the one before, and still too many. */
 static int show_result(json_t *result, int64_t at_most)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     const json_t *rule = json_array_get(json_object_get(result, "rules"), 0);
-    const char *counted = json_object_size(json_object_get(rule, "handlers")) ? "notifications" : "events";
+    const char *counted = choose_count(rule);
     const int64_t n = json_integer_value(json_object_get(rule, counted));
     if (kap_command_json) {
         if (kap_command_print_json(result) != 0)
@@ -324,10 +338,87 @@ static int show_result(json_t *result, int64_t at_most)
         if (kap_command_print(&out) != 0)
             return EXIT_FAILURE_OF_RULE;
     }
-    if (n <= at_most)
-        return 0;
-    fprintf(stderr, "%" PRId64 " %s are more than %" PRId64 "\n", n, counted, at_most);
-    return EXIT_TOO_MANY;
+    return check_count(n, counted, at_most);
+}
+
+/* --- rule files --- */
+
+/* Compares the rule with its task, if the server has one with another script. Returns NULL after printing an error. */
+static json_t *run_alerting_rule(struct kap_client *c, struct kap_backtest b, const char *path,
+                                 const struct kap_rule_task *task)
+{
+    KAP_AUTO_FREE char *place = kap_asprintf("%s:%zu", path, task->line);
+    struct rules r = { .v = { { .name = kap_str(task->id), .text = task->script } } };
+    struct kap_error err;
+    json_t *result = NULL;
+    enum kap_status st = fetch_task(c, &r, 1, task->id, &err);
+    if (st == KAP_OK && kap_str_eq(r.v[1].text, task->script))
+        r.tasks[0] = KAP_STEAL(r.tasks[1]);
+    else if (st == KAP_OK)
+        r.v[0].name = kap_str(place);
+    b.scripts = r.v;
+    b.nscripts = r.tasks[1] ? 2 : 1;
+    if (st == KAP_OK || st == KAP_ENOTFOUND)
+        st = run_on_server(c, &b, &r, &result, &err);
+    free_rules(&r);
+    if (st == KAP_OK)
+        return result;
+    fprintf(stderr, "Error: %s: %s\n", place, err.msg);
+    json_decref(result);
+    return NULL;
+}
+
+/* `results` are by the IDs of the tasks. */
+static int show_results(json_t *results, int64_t at_most)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    const json_t *result;
+    const char *id;
+    int64_t n = 0;
+    json_object_foreach(results, id, result)
+    {
+        const json_t *rule = json_array_get(json_object_get(result, "rules"), 0);
+        n += kap_json_get_int(rule, choose_count(rule));
+        if (opt.alert || opt.show) {
+            kap_format_backtest(result, opt.show, &out);
+            kap_buf_addc(&out, '\n');
+        }
+    }
+    if (out.n == 0)
+        kap_format_backtests(results, &out);
+    kap_buf_adds(&out, "Nothing was sent or written.\n");
+    const int code = kap_command_json ? kap_command_print_json(json_incref(results)) : kap_command_print(&out);
+    return code ? EXIT_FAILURE_OF_RULE : check_count(n, "notifications", at_most);
+}
+
+static int run_rule_file(struct kap_client *c, const struct kap_backtest *b, const char *path, int64_t at_most)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_rule_file file;
+    struct kap_error err;
+    if (kap_program_read(path, &text, &err) != KAP_OK ||
+        kap_rule_file_read(path, kap_buf_str(&text), &file, &err) != KAP_OK) {
+        fprintf(stderr, "Error: %s\n", err.msg);
+        return EXIT_FAILURE_OF_RULE;
+    }
+    for (size_t i = 0; i < file.nwarnings; i++)
+        fprintf(stderr, "%s:%zu: warning: %s\n", path, file.warnings[i].line, file.warnings[i].text);
+    json_t *results = json_object();
+    size_t tried = 0;
+    for (size_t i = 0; i < file.ntasks; i++) {
+        const struct kap_rule_task *task = &file.tasks[i];
+        if (opt.alert && strcmp(opt.alert, task->alert) != 0 && strcmp(opt.alert, task->id) != 0)
+            continue;
+        tried++;
+        json_object_set_new(results, task->id, run_alerting_rule(c, *b, path, task));
+    }
+    if (tried == 0)
+        fprintf(stderr, "Error: %s has no %salerting rule\n", path, opt.alert ? "such " : "");
+    const size_t done = json_object_size(results);
+    const int code = done ? show_results(results, at_most) : EXIT_FAILURE_OF_RULE;
+    json_decref(results);
+    kap_rule_file_done(&file);
+    return done == tried ? code : EXIT_FAILURE_OF_RULE;
 }
 
 static const char *check_flags(int64_t *at_most, int64_t *long_ns)
@@ -357,9 +448,16 @@ static int backtest(struct kap_client *c, const struct kap_command *self, char *
     const char *wrong = check_flags(&at_most, &b.long_ns);
     if (wrong)
         return misused(self, wrong);
+    const bool is_rule_file = kap_rule_file_has_extension(args[0]) && !is_task(args[0]);
+    if (is_rule_file && (opt.data || opt.compare || opt.vars || opt.values || opt.influxdb || opt.dbrps.n))
+        return misused(self, "-data, -compare, -vars, -values, -influxdb and -dbrp are not for rule files.");
+    if (!is_rule_file && opt.alert)
+        return misused(self, "-alert needs a rule file.");
     b.data = opt.data;
     b.values = kap_str(opt.values ? opt.values : "");
     enum kap_status st = read_range(&b, &err);
+    if (st == KAP_OK && is_rule_file)
+        return run_rule_file(c, &b, args[0], at_most);
     if (st == KAP_OK)
         st = read_rules(c, args[0], &rules, &b, &err);
     if (st == KAP_OK)
@@ -377,6 +475,7 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "to", &opt.to, "Only data before this time." },
     { KAP_FLAG_STRING, "last", &opt.last, "Only data of this time before now, or before -to: 7d." },
     { KAP_FLAG_STRING, "compare", &opt.compare, "A file or a task whose rule runs on the same data." },
+    { KAP_FLAG_STRING, "alert", &opt.alert, "Of a rule file of Prometheus, only the rules with this name, in detail." },
     { KAP_FLAG_STRING, "vars", &opt.vars, "File with values for the variables of the rule, JSON or YAML." },
     { KAP_FLAG_STRING, "values", &opt.values,
       "Other values of a var, in the same run: warn=78,80,82; none. Default: some values around the first threshold." },
@@ -396,6 +495,6 @@ const struct kap_command kap_backtest_commands[] = {
     { "backtest",
       "Show what a rule would have sent on past data. Nothing is sent or written. The exit code is 1 when the rule or "
       "the data cannot be read, or the rule fails for each point.",
-      "SCRIPT|TASK [options]", flags, backtest, "<files>" },
+      "SCRIPT|RULE-FILE|TASK [options]", flags, backtest, "<files>" },
     { 0 },
 };

@@ -10,6 +10,7 @@
 #include "config/definitions/files.h"
 #include "server/registry.h"
 #include "findings.h"
+#include "rules.h"
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/json.h"
 #include "lang/tick/tick.h"
@@ -197,12 +198,18 @@ static void validate(struct check_run *r, const struct definitions *all, json_t 
     json_object_set(proposal, "configures", sections);
     json_t *findings = kap_validate_proposal(&(struct kap_validation_site){ &kap_client_registry, r->config },
                                              proposal);
+    rules_shorten_findings(all, findings);
     size_t i;
+    json_array_foreach(all->rules.warnings, i, finding)
+    {
+        const bool is_error = given.strict && !json_is_true(json_object_get(finding, "harmless"));
+        report_file(r, kap_json_get_cstr(finding, "place"), is_error, kap_json_get_cstr(finding, "message"));
+    }
     json_array_foreach(findings, i, finding)
     {
         const struct definition *d = findings_find_subject(all, finding);
         const bool is_error = given.strict || finding_is_error(finding);
-        if (!d || (!is_tree(d->path) && kap_str_is(kap_json_get_str(finding, "check"), "script")))
+        if (!d || (!d->is_rule && !is_tree(d->path) && kap_str_is(kap_json_get_str(finding, "check"), "script")))
             continue;
         finding_print(finding, d->path, is_error ? "error" : "warning");
         r->mistakes += is_error;
@@ -244,10 +251,12 @@ static void check_directory(struct check_run *r, const char *dir)
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         if (all.ignored[kind])
             report_file(r, all.ignored[kind], given.strict, DEFINITIONS_IN_SUBFOLDER);
+    if (all.rules.ignored)
+        report_file(r, all.rules.ignored, given.strict, DEFINITIONS_IN_SUBFOLDER);
     definitions_find_misnamed(dir, report_misnamed, r);
     for (size_t i = 0; i < all.n; i++) {
         struct checked f = { .path = all.v[i].path, .is_template = all.v[i].kind == DEFINITION_TEMPLATE };
-        if (!is_tree(f.path))
+        if (!all.v[i].is_rule && !is_tree(f.path))
             check_script(&f, NULL);
         if (all.v[i].error && f.mistakes == 0)
             report_file(r, f.path, true, all.v[i].error);
@@ -313,12 +322,14 @@ static void check_tree(struct check_run *r, const char *path)
     const enum kap_status st = kap_program_read(path, &text, &err);
     if (st == KAP_OK && kap_task_file_is_test(path, kap_buf_str(&text)))
         return;
-    if (st != KAP_OK || kap_handler_file_read(kap_buf_str(&text), &documents, &err) != KAP_OK ||
-        add_tree(r, path, kap_buf_str(&text), json_array_get(documents, 0), &err) != KAP_OK)
+    if (st == KAP_OK && rules_recognize_file(path, kap_buf_str(&text)))
+        rules_add_file(&r->files, path);
+    else if (st != KAP_OK || kap_handler_file_read(kap_buf_str(&text), &documents, &err) != KAP_OK ||
+             add_tree(r, path, kap_buf_str(&text), json_array_get(documents, 0), &err) != KAP_OK)
         report_file(r, path, true, err.msg);
     for (size_t i = before; i < r->files.n; i++)
         if (r->files.v[i].error)
-            report_file(r, path, true, r->files.v[i].error);
+            report_file(r, r->files.v[i].path, true, r->files.v[i].error);
     json_decref(documents);
 }
 
@@ -347,7 +358,7 @@ static int check_paths(struct check_run *r, char **paths, size_t n)
     for (size_t i = 0; i < n; i++) {
         if (stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode))
             check_directory(r, paths[i]);
-        else if (is_tree(paths[i]))
+        else if (is_tree(paths[i]) || kap_rule_file_has_extension(paths[i]))
             check_tree(r, paths[i]);
         else
             check_single_script(r, paths[i]);

@@ -12,6 +12,7 @@
 #include "commands.h"
 #include "config/definitions/inhibitions.h"
 #include "oncall/read.h"
+#include "rules.h"
 #include "server/registry.h"
 #include "stream/nodes/query_prom.h"
 #include "lang/pipeline/handler.h"
@@ -41,6 +42,8 @@ void definitions_done(struct definitions *d)
     }
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         kap_free(d->ignored[kind]);
+    kap_free(d->rules.ignored);
+    json_decref(d->rules.warnings);
     kap_free(d->v);
     *d = (struct definitions){ 0 };
 }
@@ -236,8 +239,12 @@ static bool is_test(const char *path)
            kap_task_file_is_test(path, kap_buf_str(&text));
 }
 
+#define RULE_FILES DEFINITION_KINDS /* in place of a kind, for finding files */
+
 static bool wanted_here(enum definition_kind kind, const char *path)
 {
+    if (kind == RULE_FILES)
+        return kap_rule_file_has_extension(path);
     const struct kap_str s = kap_str(path);
     const bool script = kap_str_has_extension(s, ".tick");
     const bool tree = kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") ||
@@ -265,16 +272,16 @@ static char *find_nested(enum definition_kind kind, const char *folder, int dept
 
 enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
 {
-    static const char *const others[] = { "users", "config" };
+    static const char *const others[] = { KAP_RULES_FOLDER, "users", "config" };
     for (size_t i = 0; i < DEFINITION_KINDS + KAP_COUNT(others); i++) {
         KAP_AUTO_FREE char *folder = kap_asprintf(
             "%s/%s/", dir, i < DEFINITION_KINDS ? definition_names[i].folder : others[i - DEFINITION_KINDS]);
         if (access(folder, F_OK) == 0)
             return KAP_OK;
     }
-    return kap_fail(
-        err, KAP_EINVAL,
-        "it has none of the folders tasks, templates, handlers, inhibitions, people, schedules, users and config");
+    return kap_fail(err, KAP_EINVAL,
+                    "it has none of the folders tasks, templates, rules, handlers, inhibitions, people, schedules, "
+                    "users and config");
 }
 
 /* Backups, such as cpu.tick.bak and cpu.tick~, are left out on purpose. */
@@ -287,20 +294,26 @@ static bool is_misnamed_file(enum definition_kind kind, const char *path)
            (kind != DEFINITION_TEMPLATE && (strcasestr(dot, ".y") || strcasestr(dot, ".jso")));
 }
 
+static const struct definition_names *get_names(enum definition_kind kind)
+{
+    static const struct definition_names rules = { "rule", KAP_RULES_FOLDER };
+    return kind == RULE_FILES ? &rules : &definition_names[kind];
+}
+
 /* Another case, or one letter more or less at the end. */
 static bool is_misnamed_folder(enum definition_kind kind, const char *name)
 {
-    const struct definition_names *right = &definition_names[kind];
+    const struct definition_names *right = get_names(kind);
     return strcmp(name, right->folder) != 0 && strlen(name) <= strlen(right->folder) + 1 &&
            (strcasecmp(name, right->folder) == 0 || strncasecmp(name, right->one, strlen(right->one)) == 0);
 }
 
 void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char *path, const char *message), void *ctx)
 {
-    for (int kind = 0; kind < DEFINITION_KINDS; kind++) {
-        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, definition_names[kind].folder);
-        KAP_AUTO_FREE char *hint = kap_asprintf("it is not read: the folder must be named %s",
-                                                definition_names[kind].folder);
+    for (int kind = 0; kind <= RULE_FILES; kind++) {
+        const char *name = get_names((enum definition_kind)kind)->folder;
+        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, name);
+        KAP_AUTO_FREE char *hint = kap_asprintf("it is not read: the folder must be named %s", name);
         DIR *top = opendir(dir), *files = opendir(folder);
         for (const struct dirent *e; top && (e = readdir(top)) != NULL;) {
             KAP_AUTO_FREE char *path = kap_asprintf("%s/%s/", dir, e->d_name);
@@ -340,6 +353,25 @@ static enum kap_status read_folder(const char *dir, enum definition_kind kind, s
     return KAP_OK;
 }
 
+static enum kap_status read_rule_files(const char *dir, struct definitions *all, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/" KAP_RULES_FOLDER, dir);
+    struct dirent **entries = NULL;
+    const int n = scandir(folder, &entries, NULL, alphasort);
+    if (n < 0 && errno != ENOENT && errno != ENOTDIR)
+        return kap_fail(err, KAP_EIO, "cannot read %s: %s", folder, strerror(errno));
+    all->rules.has_folder = n >= 0;
+    all->rules.ignored = find_nested(RULE_FILES, folder, 0);
+    for (int i = 0; i < n; i++) {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, entries[i]->d_name);
+        if (wanted_here(RULE_FILES, path))
+            rules_add_file(all, path);
+        kap_free(entries[i]);
+    }
+    kap_free(entries);
+    return KAP_OK;
+}
+
 enum kap_status definitions_read(const char *dir, struct definitions *ret, struct kap_error *err)
 {
     struct definitions all = { 0 };
@@ -347,7 +379,7 @@ enum kap_status definitions_read(const char *dir, struct definitions *ret, struc
     if (!there)
         return kap_fail(err, KAP_EIO, "cannot read %s: %s", dir, strerror(errno));
     closedir(there);
-    enum kap_status st = KAP_OK;
+    enum kap_status st = read_rule_files(dir, &all, err);
     for (int kind = 0; kind < DEFINITION_KINDS && st == KAP_OK; kind++)
         st = read_folder(dir, (enum definition_kind)kind, &all, err);
     if (st != KAP_OK) {
@@ -763,6 +795,8 @@ bool definition_is_same(const struct definition *wanted, const struct definition
         if (!is_task || strcmp(member, "dbrps") != 0)
             same &= same_member(member, v, json_object_get(had->body, member), margin, why);
     }
+    if (wanted->is_rule) /* Each byte of a label counts, also in a line that looks like a dbrp statement. */
+        same &= json_equal(json_object_get(wanted->body, "script"), json_object_get(had->body, "script"));
     json_t *databases = is_task ? databases_of(wanted->body) : NULL;
     if (databases) {
         json_t *now = databases_of(had->body);

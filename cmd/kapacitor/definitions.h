@@ -3,6 +3,7 @@
  *     DIR/templates/NAME.tick                  the template NAME
  *     DIR/tasks/NAME.tick                      the task NAME; the script names its databases
  *     DIR/tasks/NAME.json|.yaml|.yml           the task NAME: template-id or script, dbrps, vars, status
+ *     DIR/rules/FILE.yml                       the task FILE.ALERT for each alerting rule of Prometheus
  *     DIR/handlers/ANY.json|.yaml|.yml         a topic handler with its topic and ID
  *     DIR/inhibitions/NAME.json|.yaml|.yml     an inhibition by labels
  *     DIR/people/NAME.json|.yaml|.yml          a person who may be on call
@@ -35,6 +36,7 @@ struct definition {
     char *path;   /* of its file; NULL: it is the server's */
     json_t *body; /* as the API takes it, without the ID; NULL: the file is broken, error says how */
     char *error;
+    bool is_rule; /* a task of a rule file; its path is FILE:LINE */
 };
 
 struct definitions { /* by kind, then ID */
@@ -42,6 +44,11 @@ struct definitions { /* by kind, then ID */
     size_t n, cap;
     bool has_folder[DEFINITION_KINDS];
     char *ignored[DEFINITION_KINDS]; /* the path of a file in a subfolder, which is not read; NULL: there is none */
+    struct {                         /* the same for rule files */
+        bool has_folder;
+        char *ignored;
+        json_t *warnings; /* [{place, message, harmless}] */
+    } rules;
 };
 
 #define DEFINITIONS_IN_SUBFOLDER "subfolders are not read, so nothing of this kind is pruned: move the file up, or out"

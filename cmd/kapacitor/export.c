@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "commands.h"
-#include "definitions.h"
+#include "rules.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -146,7 +146,7 @@ static enum kap_status collect_file(struct export_run *r, const struct definitio
 {
     const struct definition *file = definitions_find(&r->present, d->kind, d->id);
     KAP_AUTO_BUF struct kap_buf path = { 0 }, text = { 0 };
-    if (file && is_unchanged(file, d))
+    if (d->is_rule || (file && is_unchanged(file, d)))
         return KAP_OK;
     kap_buf_addf(&path, "%s/", r->dir);
     KAP_TRY(definition_file(d, &path, &text, err));
@@ -162,12 +162,24 @@ static enum kap_status collect_file(struct export_run *r, const struct definitio
     return KAP_OK;
 }
 
+static enum kap_status collect_rule_files(struct export_run *r, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/" KAP_RULES_FOLDER, r->dir);
+    KAP_TRY(must_be_empty(folder, err));
+    for (size_t i = 0; i < r->present.n; i++) /* The tasks of a broken file would get a second file. */
+        if (r->present.v[i].is_rule && r->present.v[i].error)
+            return kap_fail(err, KAP_EINVAL, "%s: %s", r->present.v[i].path, r->present.v[i].error);
+    rules_collect_files(r->dir, &r->all, &r->present, r->files);
+    return json_object_size(r->files) ? make_dir(folder, err) : KAP_OK;
+}
+
 static enum kap_status write_files(struct export_run *r, struct kap_error *err)
 {
     const char *path;
     const json_t *text;
     KAP_TRY(make_folders(r->dir, &r->all, err));
     KAP_TRY(definitions_read(r->dir, &r->present, err));
+    KAP_TRY(collect_rule_files(r, err));
     for (size_t i = 0; i < r->all.n; i++)
         if (collect_file(r, &r->all.v[i], err) != KAP_OK)
             return kap_wrap(err, "%s %s", definition_names[r->all.v[i].kind].one, r->all.v[i].id);

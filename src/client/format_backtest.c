@@ -258,3 +258,30 @@ void kap_format_backtest(const json_t *result, const char *show, struct kap_buf 
     if (show)
         add_alerts(out, result, show);
 }
+
+void kap_format_backtests(json_t *results, struct kap_buf *out)
+{
+    static const char *const keys[] = { "alerts", "long", "notifications" };
+    const struct kap_column columns[] = { { .title = "rule" },
+                                          { .title = keys[0], .width = 8, .right = true },
+                                          { .title = keys[1], .width = 8, .right = true },
+                                          { .title = keys[2], .width = 14, .right = true },
+                                          { .title = "" } };
+    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    const json_t *result;
+    const char *id;
+    json_object_foreach(results, id, result)
+    {
+        const json_t *rules = json_object_get(result, "rules");
+        KAP_AUTO_FREE char *change = kap_asprintf("  changed: %lld lost, %lld new", kap_json_get_int(result, "lost"),
+                                                  kap_json_get_int(result, "new"));
+        char cells[KAP_COUNT(keys)][32];
+        for (size_t k = 0; k < KAP_COUNT(keys); k++)
+            (void)snprintf(cells[k], sizeof cells[k], "%lld", kap_json_get_int(json_array_get(rules, 0), keys[k]));
+        const char *row[] = { id, cells[0], cells[1], cells[2], json_array_size(rules) > 1 ? change : "" };
+        kap_table_row(t, row);
+    }
+    kap_table_print(t, out);
+    kap_table_free(t);
+    json_object_foreach(results, id, result) add_errors(out, result);
+}

@@ -9,5 +9,7 @@
 
 /* `show`: single alerts: "lost", "new" or "all"; NULL: none. */
 void kap_format_backtest(const json_t *result, const char *show, struct kap_buf *out);
+/* One line for each member of an object of results. */
+void kap_format_backtests(json_t *results, struct kap_buf *out);
 
 #endif

@@ -3,11 +3,14 @@
  *     DIR/templates/NAME.tick                  the template NAME
  *     DIR/tasks/NAME.tick                      the task NAME; the script names its databases
  *     DIR/tasks/NAME.json|.yaml|.yml           template-id, dbrps and vars of the task NAME
+ *     DIR/rules/FILE.yml                       the task FILE.ALERT for each alerting rule
  */
 #include "tasks/internal.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "tasks/files.h"
+#include "tasks/rule_files.h"
 
 static struct kap_str text_of(const json_t *tree, struct kap_buf *out)
 {
@@ -125,6 +128,42 @@ static enum kap_status take_task_file(void *tasks, const struct kap_definition_f
     return st;
 }
 
+/* The value of an ID in f->ids is the name of its file. */
+static enum kap_status take_rule(void *tasks, const struct kap_definition_file *f, const struct kap_rule_task *rule,
+                                 bool *changed, struct kap_error *err)
+{
+    const char *name = strrchr(f->path, '/') + 1, *owner = json_string_value(json_object_get(f->ids, rule->id));
+    if (owner && strcmp(owner, name) != 0)
+        return kap_fail(err, KAP_EINVAL, "%s defines the task %s too", owner, rule->id);
+    json_t *value = json_string(name);
+    json_object_set_new(f->ids, rule->id, value ? value : json_true());
+    struct kap_definition_file one = *f;
+    one.name = kap_str(rule->id);
+    one.text = rule->script;
+    const enum kap_status st = take_task(tasks, &one, changed, err);
+    return st == KAP_EEXIST ? take_task(tasks, &one, changed, err) : st; /* Other members load the file too. */
+}
+
+static enum kap_status take_rule_file(void *tasks, const struct kap_definition_file *f, bool *changed,
+                                      struct kap_error *err)
+{
+    struct kap_rule_file file;
+    enum kap_status st = kap_rule_file_read(f->path, f->text, &file, err);
+    for (size_t i = 0; i < file.nwarnings; i++)
+        kap_log(KAP_LOG_WARN, "load", "a part of a rule file is not used",
+                kap_kv_s("file", kap_arena_printf(file.arena, "%s:%zu", f->path, file.warnings[i].line)),
+                kap_kv_s("reason", file.warnings[i].text));
+    for (size_t i = 0; i < file.ntasks; i++) {
+        struct kap_error why;
+        bool is_changed = false;
+        if (take_rule(tasks, f, &file.tasks[i], &is_changed, &why) != KAP_OK && st == KAP_OK)
+            st = kap_fail(err, why.status, "%s:%zu: %s", f->path, file.tasks[i].line, why.msg);
+        *changed |= is_changed;
+    }
+    kap_rule_file_done(&file);
+    return st;
+}
+
 static enum kap_status drop_template(void *tasks, struct kap_str id, struct kap_error *err)
 {
     return kap_template_delete(tasks, id, err);
@@ -143,5 +182,7 @@ const struct kap_definition_folder kap_template_folders[] = {
 const struct kap_definition_folder kap_task_folders[] = {
     { "tasks", .load_rank = 2, .drop_rank = 3, .take_script = take_task, .take_tree = take_task_file,
       .drop = drop_task },
+    { KAP_RULES_FOLDER, .load_rank = 2, .drop_rank = 3, .text_has_ids = true, .take_tree = take_rule_file,
+      .drop = drop_task, .extension = KAP_RULES_EXTENSION },
     { 0 },
 };

@@ -122,7 +122,9 @@ static enum kap_status load_folder(struct load *l, const struct folder *folder, 
         if (has_extension(entries[i]->d_name, scripts))
             load_file(l, dir, folder, entries[i]->d_name, folder->is->take_script);
     for (int i = 0; i < n; i++) {
-        if (folder->is->take_tree && has_extension(entries[i]->d_name, trees))
+        const char *const own[] = { folder->is->extension, NULL };
+        if (folder->is->take_tree &&
+            (has_extension(entries[i]->d_name, trees) || has_extension(entries[i]->d_name, own)))
             load_file(l, dir, folder, entries[i]->d_name, folder->is->take_tree);
         kap_free(entries[i]);
     }
@@ -157,6 +159,16 @@ static enum kap_status write_memory(const struct load *l, struct kap_error *err)
     return kap_file_replace(l->opt->memory, kap_str(text), err);
 }
 
+/* A definition may have moved between two folders of its kind. */
+static bool has_file(const struct load *l, const struct folder *folder, const char *id)
+{
+    for (size_t i = 0; i < l->n; i++)
+        if (l->folders[i].is->drop == folder->is->drop &&
+            json_object_get(json_object_get(l->seen, l->folders[i].is->name), id))
+            return true;
+    return false;
+}
+
 /* Deletes definitions whose file was removed. Those that cannot be deleted are tried again the next time. */
 static void remove_missing(struct load *l, const struct folder *folder)
 {
@@ -165,7 +177,7 @@ static void remove_missing(struct load *l, const struct folder *folder)
     struct kap_error err;
     json_object_foreach(json_object_get(l->known, kind), id, value)
     {
-        if (json_object_get(json_object_get(l->seen, kind), id))
+        if (has_file(l, folder, id))
             continue;
         if (folder->is->drop(folder->ctx, kap_str(id), &err) == KAP_OK) {
             l->counts.removed++;

@@ -15,6 +15,8 @@ sources += files(
     'record.c',
     'restart.c',
     'rule_facts.c',
+    'rule_files.c',
+    'rule_scripts.c',
     'run.c',
     'script.c',
     'start.c',

@@ -297,6 +297,7 @@ unit_tests = {
     'tasks': [
         'checkpoint',
         'load',
+        'rule_files',
         'saved_files',
         'start',
         'task',

@@ -35,6 +35,7 @@ struct kap_definition_folder {
     bool text_has_ids;                             /* Otherwise the name of a file is the ID of its definition. */
     kap_definition_take_fn take_script, take_tree; /* for .tick, and for .json, .yaml and .yml; NULL: it has none */
     enum kap_status (*drop)(void *ctx, struct kap_str id, struct kap_error *err);
+    const char *extension; /* a further one for take_tree, or NULL */
 };
 
 #endif

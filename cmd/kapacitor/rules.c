@@ -1,0 +1,200 @@
+#include "rules.h"
+
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "base/yaml.h"
+#include "client/program.h"
+#include "findings.h"
+#include "lang/lambda/regex.h"
+#include "server/registry.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+/* --- reading --- */
+
+/* Takes `place`. */
+static struct definition *add_task(struct definitions *all, const char *id, char *place)
+{
+    KAP_GROW(all->v, all->cap, all->n + 1);
+    all->v[all->n] = (struct definition){ .kind = DEFINITION_TASK, .id = kap_strdup(id), .is_rule = true };
+    all->v[all->n].path = place;
+    return &all->v[all->n++];
+}
+
+static void add_broken_file(struct definitions *all, const char *path, const char *message)
+{
+    const char *end = kap_str_has_prefix(kap_str(message), kap_str(path)) ? strstr(message + strlen(path), ": ") : NULL;
+    char *place = end ? kap_strndup(message, (size_t)(end - message)) : kap_strdup(path);
+    add_task(all, path, place)->error = kap_strdup(end ? end + 2 : message);
+}
+
+void rules_add_file(struct definitions *all, const char *path)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_rule_file file;
+    struct kap_error err;
+    if (kap_program_read(path, &text, &err) != KAP_OK ||
+        kap_rule_file_read(path, kap_buf_str(&text), &file, &err) != KAP_OK) {
+        add_broken_file(all, path, err.msg);
+        return;
+    }
+    for (size_t i = 0; i < file.ntasks; i++) {
+        const struct kap_rule_task *t = &file.tasks[i];
+        add_task(all, t->id, kap_asprintf("%s:%zu", path, t->line))->body = json_pack("{s:s}", "script", t->script.p);
+    }
+    if (!all->rules.warnings)
+        all->rules.warnings = json_array();
+    for (size_t i = 0; i < file.nwarnings; i++) {
+        const struct kap_rule_warning *w = &file.warnings[i];
+        KAP_AUTO_FREE char *place = kap_asprintf("%s:%zu", path, w->line);
+        json_array_append_new(all->rules.warnings, json_pack("{s:s, s:s, s:b}", "place", place, "message", w->text,
+                                                             "harmless", w->is_harmless));
+    }
+    kap_rule_file_done(&file);
+}
+
+bool rules_recognize_file(const char *path, struct kap_str text)
+{
+    const struct kap_str pattern = KAP_STR("(?m)^\"?(groups|rule_files)\"?:|kind\"?: *[\"']?PrometheusRule|"
+                                           "(^[ \t-]*|[{,] *)\"?expr\"?:");
+    struct kap_regex *re = NULL;
+    bool matches = kap_str_has_extension(kap_str(path), KAP_RULES_EXTENSION);
+    json_t *tree = NULL;
+    if (!matches && kap_regex_new(pattern, &re, NULL) == KAP_OK)
+        (void)kap_regex_match(re, text, &matches, NULL);
+    kap_regex_unref(re);
+    struct kap_error ignored;                                            /* The reader of the file reports it. */
+    if (matches && kap_yaml_read(text, NULL, &tree, &ignored) == KAP_OK) /* A var or an option may be named expr. */
+        matches = !json_object_get(tree, "vars") && !json_object_get(tree, "script") && !json_object_get(tree, "topic");
+    json_decref(tree);
+    return matches;
+}
+
+bool rules_has_generated(const struct definition *d)
+{
+    return d->kind == DEFINITION_TASK && kap_rule_script_is_generated(kap_json_get_str(d->body, "script"));
+}
+
+bool rules_are_complete(const struct definitions *all)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (all->v[i].is_rule && all->v[i].error)
+            return false;
+    return all->rules.has_folder && !all->rules.ignored;
+}
+
+void rules_shorten_findings(const struct definitions *all, json_t *findings)
+{
+    json_t *seen = json_object();
+    for (size_t i = 0; i < json_array_size(findings);) {
+        json_t *finding = json_array_get(findings, i++);
+        const struct definition *d = findings_find_subject(all, finding);
+        const char *message = kap_json_get_cstr(finding, "message");
+        if (!d || !d->is_rule)
+            continue;
+        json_object_del(finding, "line");
+        json_object_del(finding, "character");
+        if (json_object_get(seen, message))
+            json_array_remove(findings, --i);
+        else if (!finding_is_error(finding))
+            json_object_set_new(seen, message, json_true());
+    }
+    json_decref(seen);
+}
+
+/* --- exporting --- */
+
+/* `rules` has results of kap_rule_script_read() by the IDs of their tasks. */
+static enum kap_status write_groups(json_t *rules, struct kap_buf *out, struct kap_error *err)
+{
+    json_t *by_name = json_object(), *groups = json_array(), *file = json_pack("{s:o}", "groups", groups);
+    const json_t *one;
+    const char *id;
+    json_object_foreach(rules, id, one)
+    {
+        const char *name = kap_json_get_cstr(json_object_get(one, "group"), "name");
+        json_t *group = json_object_get(by_name, name);
+        if (!group) {
+            group = json_copy(json_object_get(one, "group"));
+            json_object_set_new(group, "rules", json_array());
+            json_object_set(by_name, name, group);
+            json_array_append_new(groups, group);
+        }
+        json_array_append(json_object_get(group, "rules"), json_object_get(one, "rule"));
+    }
+    const enum kap_status st = kap_yaml_write(file, out, err);
+    json_decref(by_name);
+    json_decref(file);
+    return st;
+}
+
+/* Writes the text of a file, and removes from `rules` those that it does not reproduce. Returns true if there were none. */
+static bool try_file(const char *path, json_t *rules, const struct definitions *server, struct kap_buf *text)
+{
+    struct kap_rule_file file = { 0 };
+    struct kap_error err;
+    json_t *equal = json_object();
+    kap_buf_reset(text);
+    if (write_groups(rules, text, &err) == KAP_OK)
+        (void)kap_rule_file_read(path, kap_buf_str(text), &file, &err);
+    for (size_t i = 0; i < file.ntasks; i++) {
+        const struct definition *d = definitions_find(server, DEFINITION_TASK, file.tasks[i].id);
+        if (d && kap_str_eq(kap_json_get_str(d->body, "script"), file.tasks[i].script))
+            json_object_set(equal, d->id, json_object_get(rules, d->id));
+    }
+    const bool is_whole = json_object_size(equal) == json_object_size(rules);
+    json_object_clear(rules);
+    json_object_update_new(rules, equal);
+    kap_rule_file_done(&file);
+    return is_whole;
+}
+
+static void collect_file(const char *path, json_t *rules, struct definitions *server, json_t *files)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const json_t *rule;
+    const char *id;
+    while (!try_file(path, rules, server, &text))
+        continue;
+    json_object_foreach(rules, id, rule)
+    {
+        server->v[definitions_find(server, DEFINITION_TASK, id) - server->v].is_rule = true;
+    }
+    if (json_object_size(rules))
+        json_object_set_new_nocheck(files, path, json_stringn(text.p, text.n));
+}
+
+/* Notes the rule of a task under the path of its file, unless that file exists. */
+static void assign_file(const char *dir, const struct definition *d, json_t *by_path)
+{
+    json_t *rule = kap_rule_script_read(kap_json_get_str(d->body, "script"), &kap_client_registry);
+    const char *name = kap_json_get_cstr(rule, "file");
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/" KAP_RULES_FOLDER "/%s", dir, name);
+    if (kap_rule_file_has_extension(name) && !strchr(name, '/') && access(path, F_OK) != 0) {
+        if (!json_object_get(by_path, path))
+            json_object_set_new_nocheck(by_path, path, json_object());
+        json_object_set(json_object_get(by_path, path), d->id, rule);
+    }
+    json_decref(rule);
+}
+
+/* A rule file is never replaced, because the server lacks its recording rules and comments. */
+void rules_collect_files(const char *dir, struct definitions *server, const struct definitions *present, json_t *files)
+{
+    json_t *by_path = json_object(), *rules;
+    const char *path;
+    for (size_t i = 0; i < server->n; i++) {
+        KAP_AUTO_BUF struct kap_buf difference = { 0 };
+        struct definition *d = &server->v[i];
+        const struct definition *file = definitions_find(present, d->kind, d->id);
+        d->is_rule = file && file->is_rule;
+        if (file && file->is_rule && !definition_is_same(file, d, "      ", &difference))
+            fprintf(stderr, "%s: warning: the rule file is kept, but would change the task %s:\n%s", file->path, d->id,
+                    kap_buf_str(&difference).p);
+        if (!file && rules_has_generated(d) && kap_str_is(kap_json_get_str(d->body, "status"), "enabled"))
+            assign_file(dir, d, by_path);
+    }
+    json_object_foreach(by_path, path, rules) collect_file(path, rules, server, files);
+    json_decref(by_path);
+}
