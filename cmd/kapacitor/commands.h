@@ -23,6 +23,7 @@ extern const struct kap_command kap_define_commands[], kap_change_commands[], ka
     kap_service_commands[], kap_completion_commands[], kap_user_commands[], kap_token_commands[],
     kap_compare_commands[], kap_audit_commands[], kap_version_commands[], kap_oncall_commands[], kap_export_commands[],
     kap_silence_commands[];
+extern const struct kap_command kap_convert_commands[];
 /* For `kapacitor completion`. */
 void kap_completion_zsh(struct kap_buf *out);
 void kap_completion_fish(struct kap_buf *out);

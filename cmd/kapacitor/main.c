@@ -19,19 +19,18 @@ static const struct kap_flag flags[] = {
 static const char exit_codes[] =
     "\nExit codes:\n\n"
     "  0  Success.\n"
-    "  1  Unknown command. check, test: errors or differences. backtest: invalid options, rule or data.\n"
+    "  1  Unknown command. check, convert, test: errors or differences. backtest: invalid options, rule or data.\n"
     "  2  Invalid options or arguments. backtest: more notifications than -at-most allows.\n"
-    "  3  The server refused, or the command failed. compare: the alerts differ.\n"
+    "  3  The server refused, or the command failed. compare: the alerts differ. convert: settings are lost.\n"
     "  4  Invalid -url or -timeout.\n"
     "  6  The server cannot be reached, or does not respond in time.\n";
 
 const struct kap_command *const kap_command_groups[] = {
-    kap_define_commands,   kap_change_commands, kap_check_commands,      kap_test_commands,
-    kap_backtest_commands, kap_apply_commands,  kap_export_commands,     kap_show_commands,
-    kap_version_commands,  kap_top_commands,    kap_insight_commands,    kap_server_commands,
-    kap_silence_commands,  kap_alert_commands,  kap_open_alert_commands, kap_replay_commands,
-    kap_service_commands,  kap_user_commands,   kap_token_commands,      kap_completion_commands,
-    kap_compare_commands,  kap_audit_commands,  kap_oncall_commands,     NULL,
+    kap_define_commands,     kap_change_commands,  kap_check_commands,   kap_test_commands,    kap_backtest_commands,
+    kap_apply_commands,      kap_export_commands,  kap_convert_commands, kap_show_commands,    kap_version_commands,
+    kap_top_commands,        kap_insight_commands, kap_server_commands,  kap_silence_commands, kap_alert_commands,
+    kap_open_alert_commands, kap_replay_commands,  kap_service_commands, kap_user_commands,    kap_token_commands,
+    kap_completion_commands, kap_compare_commands, kap_audit_commands,   kap_oncall_commands,  NULL,
 };
 bool kap_command_json;
 

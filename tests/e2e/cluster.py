@@ -255,7 +255,7 @@ data_dir = "{self.folder}/data"
         done = subprocess.run([self.build / 'cmd' / program, '-url', self.url, *args], capture_output=True,
                               text=True, timeout=60, stdin=subprocess.DEVNULL)
         if check and done.returncode != 0:
-            raise Failed(f'{program} {" ".join(args)}: exit {done.returncode}: {done.stdout}{done.stderr}')
+            raise Failed(f'{program} {" ".join(map(str, args))}: exit {done.returncode}: {done.stdout}{done.stderr}')
         return done.returncode, done.stdout + done.stderr
 
     def stats(self, name):

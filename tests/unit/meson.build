@@ -33,6 +33,7 @@ unit_tests = {
         'event',
         'groups',
         'list',
+        'inhibitions',
         'model',
         'owed',
         'packed_row',

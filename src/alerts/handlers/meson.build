@@ -39,6 +39,7 @@ sources += files(
     'sensu.c',
     'servicenow.c',
     'slack.c',
+    'slack_layout.c',
     'smtp.c',
     'smtp_later.c',
     'smtp_session.c',

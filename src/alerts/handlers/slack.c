@@ -3,12 +3,15 @@
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
 #include "alerts/handlers/markup.h"
+#include "alerts/handlers/slack_layout.h"
 #include "alerts/handlers/util.h"
+#include "alerts/notify/group_data.h"
 
 #define TEXT_CHARS 40000
 
 struct options {
-    struct kap_str workspace, channel, username, icon_emoji;
+    struct kap_str workspace, channel, username, icon_emoji, icon_url, color, preview;
+    struct kap_slack_layout layout;
 };
 
 struct config {
@@ -21,6 +24,12 @@ static const struct kap_prop props[] = {
     KAP_OPTION(STRING, channel, "channel", "channel", "Channel or user. Default: that of the configuration."),
     KAP_OPTION(STRING, username, "username", "username", "Name that is shown. Default: that of the configuration."),
     KAP_OPTION(STRING, icon_emoji, "iconEmoji", "icon-emoji", "Emoji shown as icon, in colons."),
+    KAP_OPTION(STRING, icon_url, NULL, "icon-url", "URL of a picture shown as icon."),
+    KAP_OPTION(STRING, color, NULL, "color", "good, warning, danger, or a colour like #439fe0. Default: by the level."),
+    KAP_OPTION(STRING, layout.title_link, NULL, "title-link", "URL that the handler's title links to."),
+    KAP_OPTION(STRING, layout.pretext, NULL, "pretext", "Text above the message."),
+    KAP_OPTION(STRING, layout.footer, NULL, "footer", "Text below the message."),
+    KAP_OPTION(STRING, preview, NULL, "preview", "Text in the notifications of a phone."),
     KAP_PROPS_END,
 };
 
@@ -44,6 +53,12 @@ static void init(void *options)
     kap_props_empty(options, props);
 }
 
+static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const json_t *value,
+                                   struct kap_error *err)
+{
+    return kap_slack_layout_read(&((struct options *)options)->layout, arena, key, value, err);
+}
+
 static void config_init(void *config)
 {
     kap_props_empty(config, config_props);
@@ -61,21 +76,30 @@ static const struct kap_mark marks[] = { { "<", "&lt;" }, { 0 } };
 
 /* Notifications of a phone show the fallback, in which links are no links. Slack has no escape for `*` and `_`, so a report is
  * sent without mrkdwn. */
-static void write_attachment(struct kap_json *j, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena)
+static enum kap_status write_attachment(struct kap_json *j, const struct options *o, const struct kap_handler_env *env,
+                                        const struct kap_event *ev, struct kap_arena *arena, struct kap_error *err)
 {
     const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_SLACK, marks, TEXT_CHARS, arena);
-    const struct kap_str fallback = kap_cut_markup(kap_or(text.title, text.whole), TEXT_CHARS, KAP_MARKDOWN, arena);
+    const struct kap_group_data *titled = ev->group_data && ev->group_data->title.n ? ev->group_data : NULL;
+    const struct kap_str body = titled ? kap_event_text(ev, titled->text, marks, arena) : text.whole;
+    const struct kap_str preview = o->preview.n ? kap_event_text(ev, o->preview, marks, arena) : text.title;
+    const struct kap_str fallback = kap_cut_markup(kap_or(preview, text.whole), TEXT_CHARS, KAP_MARKDOWN, arena);
     kap_json_object(j);
     kap_json_member_str(j, "fallback", fallback);
-    kap_json_member_str(j, "color", kap_str(color_of(ev->level)));
-    kap_json_member_str(j, "text", kap_with_links(env, ev, text.whole, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
+    kap_json_member_str(j, "color", kap_or(kap_str_trim(o->color), kap_str(color_of(ev->level))));
+    if (titled)
+        kap_json_member_str(j, "title", kap_event_text(ev, titled->title, marks, arena));
+    kap_json_member_str(j, "text", kap_with_links(env, ev, body, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
     kap_json_key(j, "mrkdwn_in");
     kap_json_array(j);
     if (!text.is_report)
         kap_json_cstr(j, "text");
+    if (o->layout.pretext.n)
+        kap_json_cstr(j, "pretext");
     kap_json_array_end(j);
+    KAP_TRY(kap_slack_layout_write(&o->layout, &(struct kap_rendering){ j, ev, env, arena, err }, marks));
     kap_json_object_end(j);
+    return KAP_OK;
 }
 
 static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
@@ -90,11 +114,13 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     }
     kap_json_key(j, "attachments");
     kap_json_array(j);
-    write_attachment(j, env, ev, arena);
+    KAP_TRY(write_attachment(j, o, env, ev, arena, err));
     kap_json_array_end(j);
     kap_json_member_str(j, "channel", kap_or(o->channel, c->channel));
     const struct kap_str icon = kap_or(o->icon_emoji, c->icon_emoji), username = kap_or(o->username, c->username);
-    if (!c->token.n || icon.n) /* a bot may lack the right to name them */
+    if (o->icon_url.n && !o->icon_emoji.n) /* Slack prefers an emoji, also that of the configuration. */
+        kap_json_member_str(j, "icon_url", o->icon_url);
+    else if (!c->token.n || icon.n) /* a bot may lack the right to name them */
         kap_json_member_str(j, "icon_emoji", icon);
     kap_json_member_str(j, "text", KAP_STR(""));
     if (!c->token.n || username.n)
@@ -145,11 +171,13 @@ const struct kap_handler_type kap_handler_slack = {
     .kind = "slack",
     .deliver = KAP_DELIVER_NEWEST,
     .method = "slack",
-    .doc = "Posts the message of each event to a Slack channel.",
+    .doc = "Posts the message of each event to a Slack channel. In files, the options `fields` (title, value, short) "
+           "and `buttons` (text, url, style) are lists of objects, whose texts are templates.",
     .signature = "()",
     .options_size = sizeof(struct options),
     .init = init,
     .props = props,
+    .option = read_option,
     .section = "slack",
     .config_size = sizeof(struct config),
     .config_init = config_init,

@@ -20,7 +20,7 @@ struct options {
 };
 
 struct config {
-    bool enabled, no_verify, global, state_changes_only;
+    bool enabled, no_verify, requires_tls, global, state_changes_only;
     struct kap_str host, username, password, from;
     struct kap_oauth_client oauth;
     int64_t port, idle_timeout_ns;
@@ -60,6 +60,7 @@ static const struct kap_prop config_props[] = {
       .offset = offsetof(struct config, oauth.parameters),
       .set = kap_pairs_add_text,
       .doc = "Additional parameters of token requests." },
+    KAP_CONFIG(BOOL, requires_tls, "require-tls", "Send nothing to a server that does not offer TLS."),
     KAP_CONFIG(BOOL, no_verify, "no-verify", "Do not verify the certificate of the server."),
     KAP_CONFIG(DURATION, idle_timeout_ns, "idle-timeout", "Not used: each message has its own connection."),
     KAP_CONFIG(STRING, from, "from", "Sender."),
@@ -196,6 +197,7 @@ static struct kap_smtp_server server_of(const struct config *c, const struct kap
         .password = c->password,
         .from = kap_mail_address(c->from),
         .no_verify = c->no_verify,
+        .requires_tls = c->requires_tls,
     };
 }
 

@@ -122,7 +122,8 @@ static void copy_server(struct later *l, const struct kap_smtp_server *server)
                                           .username = kap_arena_str(l->arena, server->username),
                                           .password = kap_arena_str(l->arena, server->password),
                                           .from = kap_arena_str(l->arena, server->from),
-                                          .no_verify = server->no_verify };
+                                          .no_verify = server->no_verify,
+                                          .requires_tls = server->requires_tls };
     if (server->oauth.url.n)
         l->server.oauth = kap_oauth_copy_request(&server->oauth, l->arena);
 }

@@ -143,6 +143,10 @@ static enum kap_verdict judge(const struct session *s, CURLcode code, long reply
         kap_fail(err, KAP_EIO, "smtp: the server offers TLS and refuses it: no password is sent without");
         return KAP_RETRY;
     }
+    if (code == CURLE_USE_SSL_FAILED) {
+        kap_fail(err, KAP_EIO, "smtp: the server does not accept STARTTLS, and require-tls is set");
+        return KAP_RETRY;
+    }
     if (code == CURLE_ABORTED_BY_CALLBACK && kap_server_ends(s->env)) {
         kap_fail(err, KAP_EIO, "smtp: the server is stopping");
         return s->given == s->mail->text.n ? KAP_UNSURE : KAP_RETRY;
@@ -171,7 +175,7 @@ static void set_up(CURL *e, const struct kap_smtp_server *server, struct session
     curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, watch_stop);
     curl_easy_setopt(e, CURLOPT_XFERINFODATA, s);
-    curl_easy_setopt(e, CURLOPT_USE_SSL, (long)CURLUSESSL_TRY);
+    curl_easy_setopt(e, CURLOPT_USE_SSL, (long)(server->requires_tls ? CURLUSESSL_ALL : CURLUSESSL_TRY));
     if (server->username.n) {
         curl_easy_setopt(e, CURLOPT_USERNAME, kap_arena_str(arena, server->username).p);
         curl_easy_setopt(e, CURLOPT_PASSWORD, kap_arena_str(arena, server->password).p);

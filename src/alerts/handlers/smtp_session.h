@@ -12,7 +12,7 @@ struct kap_smtp_server {
     struct kap_str username, password;
     struct kap_oauth_request oauth; /* Without a URL the login is by password. */
     struct kap_str from;            /* an address */
-    bool no_verify;
+    bool no_verify, requires_tls;
 };
 
 struct kap_smtp_mail {

@@ -259,11 +259,6 @@ TEST(files_that_are_written_read_the_same)
     }
 }
 
-int main(void)
-{
-    return run_all_tests(NULL, NULL);
-}
-
 TEST(located_documents_have_the_lines_of_merged_and_own_keys)
 {
     json_t *all;
@@ -286,4 +281,9 @@ TEST(located_documents_have_the_lines_of_merged_and_own_keys)
     assert_int_equal(kap_yaml_read_located(KAP_STR("a: 1\n---\nb: 1\nb: 2\n"), &all, &lines, &err), KAP_EINVAL);
     assert_int_equal(kap_yaml_name_file(&err, "f.yml"), KAP_EINVAL);
     assert_string_equal(err.msg, "f.yml:4: the key \"b\" is repeated");
+}
+
+int main(void)
+{
+    return run_all_tests(NULL, NULL);
 }

@@ -1,0 +1,195 @@
+/* convert: writes the definitions that do what an alertmanager.yml does, and reports what they lack. It needs no server. */
+#include "convert.h"
+
+#include "base/files.h"
+#include "base/yaml.h"
+#include "commands.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <unistd.h>
+
+#define HEADING "# Written by kapacitor convert.\n"
+
+static const char *const folders[] = { "handlers", "inhibitions", "config" };
+
+static const char differences[] =
+    "Differences from Alertmanager:\n"
+    "  - Default texts are Kapacitor's, and .Receiver is the ID of the handler.\n"
+    "  - Pagers get recoveries during a silence or an inhibition, other handlers after it.\n"
+    "  - The urgency of a page follows from the label severity.\n"
+    "  - match reads an annotation if no label has that name.\n"
+    "  - A posted label topic selects that topic, if it has handlers.\n"
+    "  - alert_relabel_configs of prometheus.yml do not apply to rule files.\n";
+
+static struct {
+    bool force;
+} given;
+
+/* --- converting --- */
+
+static void index_by_name(struct conversion *cv, const char *list, struct kap_map *into)
+{
+    for (struct node *n = node_take_first(cv, cv->root, list, NODE_LIST); n; n = n->next) {
+        const char *name = node_take_text(cv, node_use(cv, n, NODE_MAP), "name");
+        if (!*name)
+            convert_refuse(cv, n, "the name is missing; a name like null needs quotes");
+        else if (kap_map_put(into, kap_str(name), n))
+            convert_refuse(cv, n, "the name \"%s\" is used twice", name);
+    }
+}
+
+/* Alertmanager validates these also if no route uses them. */
+static void validate_named(struct conversion *cv)
+{
+    const struct route_use no_route = { "", "" };
+    void *n;
+    cv->is_dry = true;
+    for (size_t i = 0; kap_map_next(cv->receivers, &i, NULL, &n);)
+        convert_receiver(cv, n, &no_route);
+    for (size_t i = 0; kap_map_next(cv->intervals, &i, NULL, &n);)
+        convert_check_interval(cv, n);
+    cv->is_dry = false;
+}
+
+static enum kap_status convert_file(struct conversion *cv)
+{
+    struct kap_str name;
+    void *receiver;
+    convert_read_file(cv);
+    KAP_TRY(cv->error.status);
+    cv->global = node_take(cv, cv->root, "global", NODE_MAP);
+    index_by_name(cv, "receivers", cv->receivers);
+    index_by_name(cv, "mute_time_intervals", cv->intervals);
+    index_by_name(cv, "time_intervals", cv->intervals);
+    convert_read_templates(cv);
+    validate_named(cv);
+    convert_routes(cv);
+    convert_inhibitions(cv);
+    convert_global(cv);
+    for (size_t i = 0; kap_map_next(cv->receivers, &i, &name, &receiver);)
+        if (((struct node *)receiver)->is_idle)
+            convert_note(cv, receiver, "no route sends alerts to %.*s, so it is left out", KAP_STR_ARG(name));
+    convert_report_unused(cv);
+    return cv->error.status;
+}
+
+/* --- writing --- */
+
+/* A handler of an earlier conversion that this one lacks would send alerts twice. */
+static void find_earlier_files(const char *dir, const char *name, json_t *paths)
+{
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, name);
+    DIR *d = opendir(folder);
+    if (!d)
+        return;
+    for (const struct dirent *e; (e = readdir(d)) != NULL;) {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        struct kap_error ignored;
+        if (kap_str_has_extension(kap_str(path), ".yaml") && kap_program_read(path, &text, &ignored) == KAP_OK &&
+            kap_str_has_prefix(kap_buf_str(&text), KAP_STR(HEADING)))
+            json_object_set_new_nocheck(paths, path, json_true());
+    }
+    closedir(d);
+}
+
+static enum kap_status check_paths(struct conversion *cv, const char *dir, json_t *earlier, struct kap_error *err)
+{
+    for (void *it = json_object_iter(cv->files); it; it = json_object_iter_next(cv->files, it)) {
+        const char *path = kap_arena_printf(cv->arena, "%s/%s", dir, json_object_iter_key(it));
+        if (access(path, F_OK) == 0 && !json_object_get(earlier, path))
+            return kap_fail(err, KAP_EEXIST, "%s exists, and convert has not written it: move it away", path);
+    }
+    if (json_object_size(earlier) && !given.force)
+        return kap_fail(err, KAP_EEXIST, "%s has files of an earlier conversion: -force replaces them", dir);
+    return KAP_OK;
+}
+
+static enum kap_status write_files(struct conversion *cv, const char *dir, json_t *earlier, struct kap_error *err)
+{
+    for (size_t i = 0; i < KAP_COUNT(folders); i++)
+        find_earlier_files(dir, folders[i], earlier);
+    KAP_TRY(check_paths(cv, dir, earlier, err));
+    for (size_t i = 0; i < KAP_COUNT(folders); i++)
+        KAP_TRY(kap_make_folder(kap_arena_printf(cv->arena, "%s/%s", dir, folders[i]), 0700, err));
+    for (void *it = json_object_iter(cv->files); it; it = json_object_iter_next(cv->files, it)) {
+        const char *path = kap_arena_printf(cv->arena, "%s/%s", dir, json_object_iter_key(it));
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        kap_buf_adds(&text, HEADING);
+        KAP_TRY(kap_yaml_write(json_object_iter_value(it), &text, err));
+        KAP_TRY(kap_file_replace(path, kap_buf_str(&text), err));
+        json_object_del(earlier, path);
+    }
+    for (void *it = json_object_iter(earlier); it; it = json_object_iter_next(earlier, it))
+        if (remove(json_object_iter_key(it)) != 0)
+            return kap_fail(err, KAP_EIO, "cannot remove %s: %s", json_object_iter_key(it), strerror(errno));
+    return KAP_OK;
+}
+
+/* --- reporting --- */
+
+static int compare_remarks(const void *a, const void *b)
+{
+    const struct remark *x = a, *y = b;
+    return x->line != y->line ? (x->line > y->line) - (x->line < y->line) : strcmp(x->text, y->text);
+}
+
+/* A receiver is converted for each of its routes, so its remarks are repeated. */
+static int print_report(struct conversion *cv, const char *dir)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    size_t losses = 0;
+    if (cv->nremarks)
+        qsort(cv->remarks, cv->nremarks, sizeof *cv->remarks, compare_remarks);
+    for (size_t i = 0; i < cv->nremarks; i++) {
+        const struct remark *r = &cv->remarks[i];
+        if (i && compare_remarks(r - 1, r) == 0)
+            continue;
+        losses += r->is_loss;
+        kap_buf_addf(&out, "%s %s:%zu %s\n", r->is_loss ? "!" : "note:", cv->path, r->line, r->text);
+    }
+    kap_buf_addf(&out, "%s%zu files written to %s, %zu losses\n", differences, json_object_size(cv->files), dir,
+                 losses);
+    const int code = kap_command_print(&out);
+    return losses ? KAP_EXIT_FAILED : code;
+}
+
+static int run_convert(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+{
+    struct kap_error err;
+    if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
+        return kap_command_misused(self, err.msg);
+    if (n != 2 || !*args[1])
+        return kap_command_misused(self, "Must provide a file and a directory.");
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct conversion cv = { args[0],
+                             arena,
+                             .receivers = kap_map_new(),
+                             .intervals = kap_map_new(),
+                             .defines = json_object(),
+                             .files = json_object() };
+    json_t *earlier = json_object();
+    int code = KAP_EXIT_USAGE;
+    if (convert_file(&cv) == KAP_OK && write_files(&cv, args[1], earlier, &cv.error) == KAP_OK)
+        code = print_report(&cv, args[1]);
+    else
+        (void)kap_program_failed(&cv.error);
+    json_decref(earlier);
+    json_decref(cv.files);
+    json_decref(cv.defines);
+    kap_map_free(cv.intervals);
+    kap_map_free(cv.receivers);
+    return code;
+}
+
+static const struct kap_flag flags[] = {
+    { KAP_FLAG_BOOL, "force", &given.force, "Replace or remove the files that an earlier conversion has written." },
+    { 0 },
+};
+
+const struct kap_command kap_convert_commands[] = {
+    { "convert", "Convert an alertmanager.yml to a directory for apply. Errors give exit code 1, lost settings 3.",
+      "[options] FILE DIR", flags, run_convert, "<files>" },
+    { 0 },
+};

@@ -1,0 +1,170 @@
+/* convert: the time intervals of a route become `hours` and `zone`. What these cannot express mutes nothing. */
+#include "convert.h"
+
+#include "alerts/silences/time_window.h"
+
+enum { DAYS = 7, MINUTES = 24 * 60 };
+
+struct week {
+    unsigned char days[MINUTES]; /* for each minute of the day, the bits of the weekdays on which it is on */
+    const char *zone;            /* NULL: no interval has needed one yet */
+};
+
+#define ALL_DAYS ((1U << DAYS) - 1)
+
+static int find_weekday(struct kap_str name)
+{
+    static const char *const names[DAYS] = { "sunday",   "monday", "tuesday", "wednesday",
+                                             "thursday", "friday", "saturday" };
+    int day = DAYS - 1;
+    while (day >= 0 && !kap_str_is_nocase(name, names[day]))
+        day--;
+    return day;
+}
+
+static unsigned take_weekdays(struct conversion *cv, struct node *part)
+{
+    const struct node *list = node_take(cv, part, "weekdays", NODE_LIST);
+    unsigned days = list ? 0 : ALL_DAYS;
+    for (struct node *n = list ? list->first : NULL; n; n = n->next) {
+        const size_t colon = strcspn(n->text, ":");
+        const int from = find_weekday(kap_strn(n->text, colon)),
+                  to = n->text[colon] ? find_weekday(kap_str(n->text + colon + 1)) : from;
+        if (!node_use(cv, n, NODE_TEXT) || from < 0 || to < from)
+            convert_refuse(cv, n, "\"%s\" is no day, or range within sunday:saturday", n->text);
+        else
+            days |= (2U << to) - (1U << from);
+    }
+    return days;
+}
+
+static int take_minute(struct conversion *cv, struct node *range, const char *key)
+{
+    const char *text = node_take_text(cv, range, key);
+    int64_t hour, minute;
+    if (strlen(text) == 5 && text[2] == ':' && kap_str_to_i64(kap_strn(text, 2), &hour) &&
+        kap_str_to_i64(kap_str(text + 3), &minute) && hour >= 0 && minute >= 0 && minute < 60 &&
+        hour * 60 + minute <= MINUTES)
+        return (int)(hour * 60 + minute);
+    convert_refuse(cv, range, "%s must be a time from 00:00 to 24:00, not \"%s\"", key, text);
+    return 0;
+}
+
+static const char *take_zone(struct conversion *cv, struct node *part)
+{
+    const struct node *location = node_take(cv, part, "location", NODE_TEXT);
+    struct kap_tz *tz = NULL;
+    struct kap_error err;
+    if (!location || !*location->text)
+        return "UTC";
+    if (kap_tz_new(kap_str(location->text), &tz, &err) != KAP_OK)
+        convert_refuse(cv, location, "%s", err.msg);
+    kap_tz_free(tz);
+    return location->text;
+}
+
+static void take_week(struct conversion *cv, struct node *part, struct week *ret)
+{
+    const unsigned days = take_weekdays(cv, part);
+    const struct node *times = node_take(cv, part, "times", NODE_LIST);
+    const char *zone = take_zone(cv, part);
+    ret->zone = times || days != ALL_DAYS ? zone : NULL;
+    memset(ret->days, times ? 0 : (int)days, MINUTES);
+    for (struct node *range = times ? times->first : NULL; range; range = range->next) {
+        (void)node_use(cv, range, NODE_MAP);
+        const int from = take_minute(cv, range, "start_time"), to = take_minute(cv, range, "end_time");
+        if (from >= to)
+            convert_refuse(cv, range, "start_time must be before end_time");
+        else
+            memset(ret->days + from, (int)days, (size_t)(to - from));
+    }
+}
+
+static bool report_dates(struct conversion *cv, struct node *part, bool mutes)
+{
+    static const char *const keys[] = { "days_of_month", "months", "years" };
+    bool has_dates = false;
+    for (size_t i = 0; i < KAP_COUNT(keys); i++) {
+        struct node *n = node_take(cv, part, keys[i], NODE_LIST);
+        node_use_all(n);
+        if (n)
+            convert_report_loss(cv, n, "hours have no dates; %s",
+                                mutes ? "this interval mutes nothing, so use a silence"
+                                      : "its routes are active on all dates");
+        has_dates |= n != NULL;
+    }
+    return has_dates;
+}
+
+/* Switches the minutes of the interval off if it `mutes`, else on. */
+static void apply_interval(struct conversion *cv, struct node *interval, bool mutes, struct week *w)
+{
+    for (struct node *part = node_take_first(cv, interval, "time_intervals", NODE_LIST); part; part = part->next) {
+        struct week own;
+        take_week(cv, node_use(cv, part, NODE_MAP), &own);
+        if (report_dates(cv, part, mutes) && mutes)
+            continue;
+        if (w->zone && own.zone && strcmp(w->zone, own.zone) != 0) {
+            convert_report_loss(cv, part, "a handler has one zone, here %s; this interval in %s mutes nothing", w->zone,
+                                own.zone);
+            memset(own.days, mutes ? 0 : ALL_DAYS, MINUTES);
+        }
+        w->zone = w->zone ? w->zone : own.zone;
+        for (int m = 0; m < MINUTES; m++)
+            w->days[m] = (unsigned char)(mutes ? w->days[m] & ~own.days[m] : w->days[m] | own.days[m]);
+    }
+}
+
+void convert_check_interval(struct conversion *cv, struct node *interval)
+{
+    struct week unused = { 0 };
+    apply_interval(cv, interval, true, &unused);
+}
+
+static void apply_named(struct conversion *cv, struct node *first, bool mutes, struct week *w)
+{
+    for (struct node *name = first; name; name = name->next) {
+        struct node *interval = kap_map_get(cv->intervals, kap_str(name->text));
+        if (!node_use(cv, name, NODE_TEXT) || !interval)
+            convert_refuse(cv, name, "there is no time interval \"%s\"", name->text);
+        apply_interval(cv, interval, mutes, w);
+    }
+}
+
+/* Days whose ranges begin and end together share a window. */
+static json_t *list_windows(const struct week *w)
+{
+    json_t *hours = json_array();
+    for (int from = 0; from < MINUTES; from++) {
+        unsigned open = w->days[from] & ~(from ? w->days[from - 1] : 0U);
+        for (int to = from + 1; open; to++) {
+            const struct kap_window window = { open & ~(to < MINUTES ? w->days[to] : 0U), from, to };
+            KAP_AUTO_BUF struct kap_buf text = { 0 };
+            if (!window.days)
+                continue;
+            kap_window_text(&window, &text);
+            json_array_append_new(hours, json_string(text.p));
+            open &= ~window.days;
+        }
+    }
+    return hours;
+}
+
+bool convert_hours(struct conversion *cv, struct node *route, json_t *handler)
+{
+    struct node *active = node_take_first(cv, route, "active_time_intervals", NODE_LIST);
+    struct week w = { 0 };
+    memset(w.days, active ? 0 : ALL_DAYS, MINUTES);
+    apply_named(cv, active, false, &w);
+    apply_named(cv, node_take_first(cv, route, "mute_time_intervals", NODE_LIST), true, &w);
+    json_t *hours = list_windows(&w);
+    const size_t n = json_array_size(hours);
+    if (n > KAP_WINDOWS_MOST)
+        convert_report_loss(cv, route,
+                            "its time intervals need %zu ranges of hours, but a handler has %d; it is never muted", n,
+                            KAP_WINDOWS_MOST);
+    else if (w.zone)
+        json_object_update_new(handler, json_pack("{s:O, s:s}", "hours", hours, "zone", w.zone));
+    json_decref(hours);
+    return n > 0;
+}

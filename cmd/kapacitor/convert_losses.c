@@ -1,0 +1,72 @@
+/* convert: reports each key that was not used, with the consequence. */
+#include "convert.h"
+
+/* Keys of Alertmanager 0.34 that some or all handlers have no equivalent of. Each has a space on both sides. */
+static const struct {
+    const char *keys, *consequence;
+} known[] = {
+    { " proxy_url no_proxy proxy_from_environment proxy_connect_header ",
+      "handlers have no proxy of their own; requests follow the server's https_proxy, http_proxy and no_proxy" },
+    { " oauth2 basic_auth authorization bearer_token bearer_token_file http_headers files password_ref username_ref "
+      "credentials_ref ",
+      "requests lack these credentials or headers, and may be refused" },
+    { " ca ca_file ca_ref server_name insecure_skip_verify ",
+      "the certificate is verified with the system's authorities and the name in the address, and may be refused" },
+    { " cert cert_file cert_ref key key_file key_ref ",
+      "no client certificate is sent, so the connection may be refused" },
+    { " min_version max_version ", "the versions of TLS are those that the system allows" },
+    { " hello ", "the server greets with its own host name" },
+    { " auth_identity auth_secret auth_secret_file ",
+      "the login has only the user name and the password, and may be refused" },
+    { " severity priority message_type ", "the urgency follows from the alerts' label severity" },
+    { " timeout ", "the default time limit applies" },
+    { " payload ", "the endpoint gets the usual body of a webhook" },
+    { " labels ", "templates do not get these labels" },
+    { " link_names ", "@names stay text; mention people as in <!channel> or <@U123>" },
+    { " update_message update_alerts threading ", "each notification stands alone" },
+    { " tracing event_recorder ", "nothing is exported" },
+    { " actions attachments author_icon author_link author_name callback_id class client client_url color component "
+      "confirm content "
+      "custom_fields details entity entity_display_name fallback fields footer footer_icon group html icon_emoji "
+      "image_url images links "
+      "message_text monitoring_tool monospace mrkdwn_in name note pretext props source summary tags text thumb_url "
+      "title_link ttl value ",
+      "messages are sent without it" },
+};
+
+static const char *find_consequence(const char *key)
+{
+    KAP_AUTO_FREE char *word = kap_asprintf(" %s ", key);
+    for (size_t i = 0; i < KAP_COUNT(known); i++)
+        if (strstr(known[i].keys, word))
+            return known[i].consequence;
+    return NULL;
+}
+
+static bool is_unset(const struct node *n)
+{
+    return !n->first && (!*n->text || kap_str_is_nocase(kap_str(n->text), "false") || strcmp(n->text, "0s") == 0);
+}
+
+/* `in_service`: the node is below a destination, or below the global settings of all destinations. */
+static void report_children(struct conversion *cv, const struct node *parent, bool is_idle, bool in_service)
+{
+    for (const struct node *n = parent->first; n; n = n->next) {
+        if (n->is_used) {
+            report_children(cv, n, is_idle || n->is_idle, in_service || strstr(n->key, "_config"));
+            continue;
+        }
+        const bool is_general = strcmp(n->key, "labels") == 0 || strcmp(n->key, "tracing") == 0 ||
+                                strcmp(n->key, "event_recorder") == 0;
+        const char *consequence = in_service != is_general ? find_consequence(n->key) : NULL;
+        if (!consequence)
+            convert_report_loss(cv, n, "unknown key at this place; it has no effect");
+        else if (!is_idle && !is_unset(n))
+            convert_report_loss(cv, n, "%s", consequence);
+    }
+}
+
+void convert_report_unused(struct conversion *cv)
+{
+    report_children(cv, cv->root, false, false);
+}

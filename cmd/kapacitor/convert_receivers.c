@@ -1,0 +1,307 @@
+/* convert: each destination of a route's receiver becomes a handler, and its account a section of the configuration. */
+#include "convert_services.h"
+
+#include "alerts/state/event.h"
+#include "api/validation/validation.h"
+#include "base/duration.h"
+#include "base/url.h"
+#include "config/definitions/files.h"
+
+/* --- global settings --- */
+
+/* Each has a space on both sides. */
+static const char global_keys[] =
+    " smtp_from smtp_smarthost smtp_hello smtp_auth_username smtp_auth_password smtp_auth_password_file "
+    "smtp_auth_identity "
+    "smtp_auth_secret smtp_auth_secret_file smtp_require_tls smtp_tls_config smtp_force_implicit_tls slack_api_url "
+    "slack_api_url_file slack_app_token slack_app_token_file slack_app_url victorops_api_key victorops_api_key_file "
+    "victorops_api_url pagerduty_url opsgenie_api_key opsgenie_api_key_file opsgenie_api_url telegram_api_url "
+    "telegram_bot_token telegram_bot_token_file mattermost_webhook_url mattermost_webhook_url_file jira_api_url "
+    "rocketchat_api_url rocketchat_token rocketchat_token_file rocketchat_token_id rocketchat_token_id_file "
+    "wechat_api_url "
+    "wechat_api_secret wechat_api_secret_file wechat_api_corp_id webex_api_url hipchat_api_url hipchat_auth_token ";
+
+static bool is_global_key(struct conversion *cv, const char *key)
+{
+    return strstr(global_keys, kap_arena_printf(cv->arena, " %s ", key)) != NULL;
+}
+
+static bool is_set(const struct node *n)
+{
+    return n && (n->kind > NODE_TEXT || *n->text);
+}
+
+/* A value and its file replace each other. */
+static void inherit_setting(struct conversion *cv, struct node *destination, const char *key, const struct node *global)
+{
+    const int stem = (int)(strlen(key) - (kap_str_has_suffix(kap_str(key), KAP_STR("_file")) ? strlen("_file") : 0));
+    if (is_set(global) && !is_set(node_find(destination, kap_arena_printf(cv->arena, "%.*s", stem, key))) &&
+        !is_set(node_find(destination, kap_arena_printf(cv->arena, "%.*s_file", stem, key))))
+        node_add_copy(cv, destination, key, global);
+}
+
+/* The keys that all services treat alike. */
+static void take_http_config(struct conversion *cv, struct node *map)
+{
+    struct node *http = node_take(cv, map, "http_config", NODE_MAP);
+    (void)node_take(cv, http, "tls_config", NODE_MAP);
+    (void)node_take_bool(cv, http, "enable_http2", true); /* The message is the same. */
+    if (!node_take_bool(cv, http, "follow_redirects", true))
+        convert_report_loss(cv, node_find(http, "follow_redirects"), "redirects are followed");
+}
+
+static void inherit_global(struct conversion *cv, const struct service *s, struct node *destination)
+{
+    for (const struct node *n = cv->global && s->prefix ? cv->global->first : NULL; n; n = n->next)
+        if (kap_str_has_prefix(kap_str(n->key), kap_str(s->prefix)) && is_global_key(cv, n->key))
+            inherit_setting(cv, destination, n->key + strlen(s->prefix), n);
+    if (strcmp(s->kind, "smtp") == 0)
+        return;
+    inherit_setting(cv, destination, "http_config", node_find(cv->global, "http_config"));
+    take_http_config(cv, destination);
+}
+
+/* What a destination loses of these settings is reported from its copies. */
+void convert_global(struct conversion *cv)
+{
+    if (!cv->global)
+        return;
+    const int64_t default_ns = 5 * KAP_MINUTE,
+                  timeout_ns = node_take_duration(cv, cv->global, "resolve_timeout", default_ns);
+    KAP_AUTO_BUF struct kap_buf timeout = { 0 };
+    kap_duration_format_go(&timeout, timeout_ns);
+    if (timeout_ns != default_ns)
+        convert_report_loss(
+            cv, node_find(cv->global, "resolve_timeout"),
+            "alerts that are posted without an end last 5m, unless kapacitor.conf has [alert] resolve-timeout = \"%s\"",
+            timeout.p);
+    cv->global->is_idle = true;
+    take_http_config(cv, cv->global);
+    for (struct node *n = cv->global->first; n; n = n->next) {
+        n->is_used |= is_global_key(cv, n->key);
+        if (is_set(n) && is_set(node_find(cv->global, kap_arena_printf(cv->arena, "%s_file", n->key))))
+            convert_refuse(cv, n, "only one of it and %s_file can be set", n->key);
+    }
+}
+
+/* --- keys --- */
+
+static json_t *take_text(struct destination *d, struct node *from, const struct key_mapping *k)
+{
+    const char *text = k->flags & KEY_FILE ? node_take_secret(d->cv, from, k->theirs)
+                                           : node_take_text(d->cv, from, k->theirs);
+    const struct node *own = node_find(from, k->theirs), *at = own ? own : from;
+    struct kap_url url;
+    struct kap_error err;
+    d->is_incomplete |= !text;
+    if (text && !*text && k->flags & KEY_REQUIRED)
+        convert_refuse(d->cv, from, "%s is missing", k->theirs);
+    if (!own && k->default_template)
+        return convert_default_text(d->cv, at, k->default_template, k->flags & KEY_HTML);
+    if (own && own->kind == NODE_TEXT && !*own->text && k->default_template && k->target == TO_HANDLER &&
+        !(k->flags & KEY_HTML))
+        return json_string("{{ \"\" }}"); /* An empty one would mean the default. */
+    if (!text || !*text)
+        return NULL;
+    if (k->flags & KEY_TEMPLATE && strstr(text, "{{")) {
+        json_t *expanded = convert_text(d->cv, at, text, k->flags & KEY_HTML);
+        d->is_incomplete |= !expanded && k->flags & (KEY_REQUIRED | KEY_FILE);
+        return expanded;
+    }
+    if (k->flags & KEY_URL && kap_url_parse_http(kap_str(text), &url, &err) != KAP_OK)
+        convert_refuse(d->cv, at, "%s", err.msg);
+    return json_string(text);
+}
+
+/* NULL: the handler needs no value. */
+static json_t *take_value(struct destination *d, struct node *from, const struct key_mapping *k)
+{
+    if (k->flags & KEY_BOOL)
+        return node_take_bool(d->cv, from, k->theirs, false) ? json_true() : NULL;
+    if (!(k->flags & KEY_DURATION))
+        return take_text(d, from, k);
+    const int64_t ns = node_take_duration(d->cv, from, k->theirs, 0);
+    return ns ? convert_write_duration(ns) : NULL;
+}
+
+void convert_keys(struct destination *d, struct node *from, const struct key_mapping *keys, json_t *into)
+{
+    for (const struct key_mapping *k = keys; from && k->theirs; k++) {
+        json_t *value = take_value(d, from, k);
+        if (value)
+            json_object_set_new(into ? into : d->to[k->target], k->ours, value);
+    }
+}
+
+/* A chat with only a text would show no title, and so not whether its alerts fire. */
+static void add_default_title(struct destination *d, const struct key_mapping *keys)
+{
+    json_t *handler = d->to[TO_HANDLER];
+    for (const struct key_mapping *k = keys; k->theirs && json_object_get(handler, "text"); k++)
+        if (k->target == TO_HANDLER && !json_object_get(handler, k->ours))
+            json_object_set_new(handler, k->ours,
+                                convert_text(d->cv, d->node, "{{ template \"__subject\" . }}", false));
+}
+
+/* --- sections --- */
+
+/* Destinations with the same address and login share a workspace. */
+static void add_workspace(struct destination *d, const char *receiver)
+{
+    const char *folder = kap_arena_printf(d->cv->arena, "config/%s@", d->kind), *path;
+    json_t *section = d->to[TO_SECTION], *other;
+    json_object_set_new(section, "default", json_false());
+    json_object_foreach(d->cv->files, path, other)
+    {
+        if (!kap_str_has_prefix(kap_str(path), kap_str(folder)) || !json_equal(other, section))
+            continue;
+        const char *name = path + strlen(folder);
+        json_object_set_new(d->to[TO_OPTIONS], "workspace", json_stringn(name, strlen(name) - strlen(".yaml")));
+        return;
+    }
+    /* Handlers without a workspace would take one that is named "default". */
+    const char *id = convert_make_id(d->cv, folder, strcmp(receiver, "default") == 0 ? KAP_POSTED_TOPIC : receiver);
+    json_object_set_new(d->to[TO_OPTIONS], "workspace", json_string(id));
+    convert_add_file(d->cv, folder, id, json_incref(section));
+}
+
+static void add_section(struct destination *d, const char *needed)
+{
+    const char *path = kap_arena_printf(d->cv->arena, "config/%s.yaml", d->kind);
+    json_t *section = d->to[TO_SECTION], *first = json_object_get(d->cv->files, path);
+    KAP_AUTO_BUF struct kap_buf differing = { 0 };
+    if (needed)
+        json_object_set(section, needed, json_object_get(first ? first : d->to[TO_OPTIONS], needed));
+    if (!first) {
+        convert_add_file(d->cv, "config/", d->kind, json_incref(section));
+        return;
+    }
+    json_t *both = json_copy(first);
+    json_object_update(both, section);
+    for (void *it = json_object_iter(both); it; it = json_object_iter_next(both, it)) {
+        const char *key = json_object_iter_key(it);
+        if (!json_equal(json_object_get(first, key), json_object_get(section, key)))
+            kap_buf_addf(&differing, "%s%s", differing.n ? ", " : "", key);
+    }
+    json_decref(both);
+    if (differing.n)
+        convert_report_loss(
+            d->cv, d->node,
+            "a server has one account of this service; its messages go by that of %s, which differs in %s", path,
+            differing.p);
+}
+
+/* --- handlers --- */
+
+/* Reads the handler as `check` will. */
+static enum kap_status validate_handler(const json_t *handler, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *text = json_dumps(handler, 0);
+    struct kap_handler_spec spec = { 0 };
+    struct kap_handler *made = NULL;
+    json_t *list;
+    KAP_TRY(kap_handler_file_read(kap_str(text), &list, err));
+    enum kap_status st = kap_handler_spec_read(json_array_get(list, 0), NULL, &spec, err);
+    if (st == KAP_OK)
+        st = kap_validate_handler(&spec, &made, err);
+    kap_handler_unref(made);
+    kap_handler_spec_done(&spec);
+    json_decref(list);
+    return st;
+}
+
+static json_t *make_handler(const struct destination *d, const char *id, const struct route_use *route,
+                            bool sends_resolved)
+{
+    json_t *handler = json_pack("{s:s, s:s, s:s}", "topic", KAP_POSTED_TOPIC, "id", id, "kind", d->kind);
+    if (!sends_resolved) {
+        json_object_set_new(handler, "match",
+                            json_sprintf("%s%slevel() != OK", route->match, *route->match ? " AND " : ""));
+        json_object_set_new(handler, "always-end", json_false());
+    } else if (*route->match) {
+        json_object_set_new(handler, "match", json_string(route->match));
+    }
+    json_object_update(handler, route->settings);
+    json_object_set(handler, "options", d->to[TO_OPTIONS]);
+    json_object_update(handler, d->to[TO_HANDLER]);
+    return handler;
+}
+
+/* False: it has no handler. */
+static bool add_handler(struct destination *d, const struct service *s, const char *receiver,
+                        const struct route_use *route)
+{
+    const bool sends_resolved = node_take_bool(d->cv, d->node, "send_resolved", !s->omits_resolved);
+    struct kap_error err;
+    if (d->is_incomplete || d->cv->is_dry || d->cv->error.status != KAP_OK)
+        return false;
+    const char *id = convert_make_id(d->cv, "handlers/", receiver);
+    json_t *handler = make_handler(d, id, route, sends_resolved);
+    if (validate_handler(handler, &err) != KAP_OK) {
+        convert_report_loss(d->cv, d->node, "%s", err.msg);
+        json_decref(handler);
+        return false;
+    }
+    if (s->has_workspaces)
+        add_workspace(d, receiver);
+    else if (json_object_size(d->to[TO_SECTION]))
+        add_section(d, s->section_needs);
+    convert_add_file(d->cv, "handlers/", id, handler);
+    return true;
+}
+
+static bool convert_destination(struct conversion *cv, const struct service *s, struct node *node, const char *receiver,
+                                const struct route_use *route)
+{
+    struct destination d = { cv, node, s->kind, { json_object(), json_object(), json_pack("{s:b}", "enabled", true) } };
+    if (!node_use(cv, node, NODE_MAP)) /* An empty item has only global settings. */
+        node->kind = NODE_MAP;
+    inherit_global(cv, s, node);
+    convert_keys(&d, node, s->keys, NULL);
+    add_default_title(&d, s->keys);
+    if (s->convert_rest)
+        s->convert_rest(&d);
+    const bool has_handler = add_handler(&d, s, receiver, route);
+    for (int i = 0; i < TARGETS; i++)
+        json_decref(d.to[i]);
+    return has_handler;
+}
+
+static const struct service *find_service(const char *list)
+{
+    const struct service *s = convert_services;
+    while (s->list && strcmp(s->list, list) != 0)
+        s++;
+    return s->list ? s : NULL;
+}
+
+void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_use *route)
+{
+    const char *name = node_take_text(cv, receiver, "name");
+    const struct node **lost = NULL;
+    size_t nlost = 0, nhandlers = 0;
+    receiver->is_idle = cv->is_dry;
+    for (struct node *list = receiver->first; list; list = list->next) {
+        const struct service *s = find_service(list->key);
+        if (!kap_str_has_suffix(kap_str(list->key), KAP_STR("_configs")) || !node_use(cv, list, NODE_LIST))
+            continue;
+        if (!s)
+            node_use_all(list);
+        for (struct node *n = list->first; n; n = n->next) {
+            if (s && convert_destination(cv, s, n, name, route)) {
+                nhandlers++;
+                continue;
+            }
+            lost = KAP_ARENA_ROOM(cv->arena, lost, nlost);
+            lost[nlost++] = s ? n : list;
+        }
+    }
+    for (size_t i = 0; i < nlost; i++)
+        convert_report_loss(cv, lost[i], "%s; %s would reach %s",
+                            lost[i]->kind == NODE_LIST ? "no such handler" : "no handler is written", route->which,
+                            nhandlers ? "only the receiver's other destinations" : "nobody by this route");
+    if (!nlost && !nhandlers)
+        convert_note(cv, receiver,
+                     "%s has no destination; a critical alert that no handler matches raises the problem NobodyReached",
+                     name);
+}

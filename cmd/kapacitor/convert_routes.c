@@ -1,0 +1,286 @@
+/* convert: the route tree becomes the match expressions of handlers, and inhibit_rules become inhibitions.
+ *
+ * A route receives an alert that has the matchers of its path, unless the alert matches one of its children, or at any level an
+ * earlier sibling without `continue`. */
+#include "convert.h"
+
+#include "alerts/silences/matcher_list.h"
+#include "base/duration.h"
+
+#include <ctype.h>
+
+/* --- matchers --- */
+
+/* `prefix`: of the keys match, match_re and matchers. */
+static struct kap_matcher_list take_matchers(struct conversion *cv, struct node *map, const char *prefix)
+{
+    struct kap_matcher_list list = { 0 };
+    struct kap_error err;
+    for (int is_regex = 0; is_regex < 2; is_regex++) {
+        const char *key = kap_arena_printf(cv->arena, "%smatch%s", prefix, is_regex ? "_re" : "");
+        for (struct node *n = node_take_first(cv, map, key, NODE_MAP); n; n = n->next) {
+            const struct kap_matcher m = { kap_str(n->key), kap_str(n->text), true };
+            (void)node_use(cv, n, NODE_TEXT);
+            if (kap_matcher_list_add(&list, &m, is_regex, cv->arena, &err) != KAP_OK)
+                convert_refuse(cv, n, "%s", err.msg);
+        }
+    }
+    const char *key = kap_arena_printf(cv->arena, "%smatchers", prefix);
+    for (struct node *n = node_take_first(cv, map, key, NODE_LIST); n; n = n->next)
+        if (node_use(cv, n, NODE_TEXT) && kap_matcher_list_parse(&list, kap_str(n->text), cv->arena, &err) != KAP_OK)
+            convert_refuse(cv, n, "%s", err.msg);
+    return list;
+}
+
+static json_t *take_labels(struct conversion *cv, const struct node *list)
+{
+    json_t *names = json_array();
+    for (struct node *n = list ? list->first : NULL; n; n = n->next) {
+        if (!node_use(cv, n, NODE_TEXT) || kap_str_trim(kap_str(n->text)).n == 0 || strpbrk(n->text, ",="))
+            convert_refuse(cv, n, "\"%s\" is not the name of one label", n->text);
+        json_array_append_new(names, json_string(n->text));
+    }
+    return names;
+}
+
+static void write_pattern(struct kap_buf *out, const struct kap_matcher *m)
+{
+    bool is_escaped = false;
+    for (const char *c = m->value.p; *c; c++) {
+        const unsigned char byte = (unsigned char)*c;
+        if (byte < ' ' || (!m->regex && ispunct(byte)))
+            kap_buf_addf(out, "%sx%02x", is_escaped ? "" : "\\", byte);
+        else
+            kap_buf_addf(out, "%s%c", byte == '/' && !is_escaped ? "\\" : "", *c);
+        is_escaped = m->regex && byte == '\\' && !is_escaped;
+    }
+}
+
+/* Strings of TICKscript cannot hold every text, so an unusual one becomes a regular expression. */
+static void write_comparison(struct kap_buf *out, const struct kap_matcher *m, bool is_negated)
+{
+    const char sign = m->is_equal != is_negated ? '=' : '!';
+    kap_buf_addc(out, '"');
+    for (const char *c = m->name.p; *c; c++)
+        kap_buf_addf(out, "%s%c", *c == '"' ? "\\" : "", *c);
+    if (!m->regex && !strpbrk(m->value.p, "\\'\r\n")) {
+        kap_buf_addf(out, "\" %c= '%s'", sign, m->value.p);
+        return;
+    }
+    kap_buf_addf(out, "\" %c~ /^(?:", sign);
+    write_pattern(out, m);
+    kap_buf_adds(out, ")$/");
+}
+
+/* --- conditions --- */
+
+struct condition {
+    struct kap_matcher_list matchers;
+    const struct condition *before;
+};
+
+struct place {
+    const struct condition *required, *excluded;
+};
+
+/* The value that the required matchers prescribe for the label. NULL: they allow several. */
+static const struct kap_str *find_fixed_value(const struct condition *required, struct kap_str label)
+{
+    for (const struct condition *c = required; c; c = c->before)
+        for (size_t i = 0; i < c->matchers.n; i++) {
+            const struct kap_matcher *m = &c->matchers.v[i];
+            if (m->is_equal && !m->regex && kap_str_eq(m->name, label))
+                return &m->value;
+        }
+    return NULL;
+}
+
+/* Leaves out what the required matchers decide, so that a route for one team does not name all other teams.
+ * False: every alert is excluded. */
+static bool write_exclusion(struct kap_buf *out, const struct kap_matcher_list *list, const struct condition *required)
+{
+    KAP_AUTO_BUF struct kap_buf terms = { 0 };
+    size_t n = 0;
+    for (size_t i = 0; i < list->n; i++) {
+        const struct kap_str *value = find_fixed_value(required, list->v[i].name);
+        if (value && !kap_matcher_fits(&list->v[i], *value))
+            return true;
+        if (value)
+            continue;
+        kap_buf_adds(&terms, n++ ? " OR " : "");
+        write_comparison(&terms, &list->v[i], true);
+    }
+    if (n)
+        kap_buf_addf(out, "%s%s%s%s", out->n ? " AND " : "", n > 1 ? "(" : "", terms.p, n > 1 ? ")" : "");
+    return n > 0;
+}
+
+/* False: the matchers contradict each other. */
+static bool write_required(struct kap_buf *out, const struct condition *c, const struct condition *all)
+{
+    bool is_possible = !c || write_required(out, c->before, all);
+    for (size_t i = 0; c && i < c->matchers.n; i++) {
+        const struct kap_str *value = find_fixed_value(all, c->matchers.v[i].name);
+        is_possible &= !value || kap_matcher_fits(&c->matchers.v[i], *value);
+        kap_buf_adds(out, out->n ? " AND " : "");
+        write_comparison(out, &c->matchers.v[i], false);
+    }
+    return is_possible;
+}
+
+/* False: no alert gets to this place. */
+static bool describe_place(struct conversion *cv, struct place at, struct route_use *ret)
+{
+    KAP_AUTO_BUF struct kap_buf match = { 0 };
+    bool is_reached = write_required(&match, at.required, at.required);
+    ret->which = match.n       ? kap_arena_printf(cv->arena, "alerts with %s", match.p)
+                 : at.excluded ? "alerts of no other route"
+                               : "all alerts";
+    for (const struct condition *c = at.excluded; c && is_reached; c = c->before)
+        is_reached = write_exclusion(&match, &c->matchers, at.required);
+    ret->match = kap_arena_str(cv->arena, kap_buf_str(&match)).p;
+    return is_reached;
+}
+
+static const struct condition *add_condition(struct conversion *cv, const struct condition *before,
+                                             struct kap_matcher_list matchers)
+{
+    struct condition *c = KAP_ARENA_NEW(cv->arena, struct condition);
+    *c = (struct condition){ matchers, before };
+    return c;
+}
+
+/* --- routes --- */
+
+struct inherited {
+    struct node *receiver;
+    const struct node *group_by;
+    int64_t wait_ns, interval_ns, repeat_ns;
+};
+
+static int64_t take_interval(struct conversion *cv, struct node *route, const char *key, int64_t otherwise_ns)
+{
+    const int64_t ns = node_take_duration(cv, route, key, otherwise_ns), most_ns = 3650 * (24 * KAP_HOUR);
+    if (ns == 0)
+        convert_refuse(cv, node_find(route, key), "it cannot be zero");
+    if (ns < KAP_S)
+        convert_report_loss(cv, node_find(route, key), "it becomes 1s, which is the least");
+    return KAP_MIN(KAP_MAX(ns, KAP_S), most_ns);
+}
+
+static void take_settings(struct conversion *cv, struct node *route, struct inherited *s)
+{
+    const char *name = node_take_text(cv, route, "receiver");
+    const struct node *group_by = node_take(cv, route, "group_by", NODE_LIST);
+    if (*name)
+        s->receiver = kap_map_get(cv->receivers, kap_str(name));
+    if (*name && !s->receiver)
+        convert_refuse(cv, node_find(route, "receiver"), "there is no receiver \"%s\"", name);
+    if (!s->receiver)
+        convert_refuse(cv, route, "the root needs a receiver");
+    for (const struct node *n = group_by ? group_by->first : NULL; n; n = n->next)
+        if (strcmp(n->text, "...") == 0 && group_by->first->next)
+            convert_refuse(cv, n, "'...' cannot stand beside other labels");
+    s->group_by = group_by ? group_by : s->group_by;
+    s->wait_ns = node_take_duration(cv, route, "group_wait", s->wait_ns);
+    s->interval_ns = take_interval(cv, route, "group_interval", s->interval_ns);
+    s->repeat_ns = take_interval(cv, route, "repeat_interval", s->repeat_ns);
+}
+
+static void add_handlers(struct conversion *cv, struct node *route, struct place at, const struct inherited *s)
+{
+    struct route_use use = { .settings = json_pack(
+                                 "{s:{s:o, s:o, s:o}, s:o}", "group", "by", take_labels(cv, s->group_by), "wait",
+                                 convert_write_duration(s->wait_ns), "interval", convert_write_duration(s->interval_ns),
+                                 "repeat", convert_write_duration(s->repeat_ns)) };
+    if (!convert_hours(cv, route, use.settings))
+        convert_note(cv, route, "this route is muted at all times, so it has no handler");
+    else if (!describe_place(cv, at, &use))
+        convert_note(cv, route, "no alert ends at this route, so it has no handler");
+    else if (cv->error.status == KAP_OK)
+        convert_receiver(cv, s->receiver, &use);
+    json_decref(use.settings);
+}
+
+static struct kap_matcher_list take_route_matchers(struct conversion *cv, struct node *route)
+{
+    if (!node_use(cv, route, NODE_MAP))
+        convert_refuse(cv, route, "a route cannot be empty");
+    const struct kap_matcher_list matchers = take_matchers(cv, route, "");
+    for (size_t i = 0; i < matchers.n; i++)
+        if (kap_str_is(matchers.v[i].name, "time"))
+            convert_refuse(cv, route,
+                           "a label \"time\" cannot select handlers, as `match` has the event's time by that name");
+    return matchers;
+}
+
+static void convert_route(struct conversion *cv, struct node *route, struct place at, struct inherited settings)
+{
+    const struct condition *earlier = at.excluded, *all = at.excluded;
+    take_settings(cv, route, &settings);
+    for (struct node *child = node_take_first(cv, route, "routes", NODE_LIST); child; child = child->next) {
+        const struct kap_matcher_list matchers = take_route_matchers(cv, child);
+        convert_route(cv, child, (struct place){ add_condition(cv, at.required, matchers), earlier }, settings);
+        if (!node_take_bool(cv, child, "continue", false))
+            earlier = add_condition(cv, earlier, matchers);
+        all = add_condition(cv, all, matchers);
+    }
+    add_handlers(cv, route, (struct place){ at.required, all }, &settings);
+    for (; all != at.excluded; all = all->before) {
+        struct kap_matcher_list of_child = all->matchers;
+        kap_matcher_list_done(&of_child);
+    }
+}
+
+void convert_routes(struct conversion *cv)
+{
+    struct node *root = node_find(cv->root, "route");
+    struct kap_matcher_list matchers = take_route_matchers(cv, root);
+    if (matchers.n || node_take_bool(cv, root, "continue", false) ||
+        node_take_first(cv, root, "mute_time_intervals", NODE_LIST) ||
+        node_take_first(cv, root, "active_time_intervals", NODE_LIST))
+        convert_refuse(cv, root, "the root cannot have matchers, time intervals or continue");
+    kap_matcher_list_done(&matchers);
+    convert_route(cv, root, (struct place){ 0 },
+                  (struct inherited){ NULL, NULL, 30 * KAP_S, 5 * KAP_MINUTE, 4 * KAP_HOUR });
+}
+
+/* --- inhibitions --- */
+
+static json_t *take_side(struct conversion *cv, struct node *rule, const char *prefix)
+{
+    struct kap_matcher_list matchers = take_matchers(cv, rule, prefix);
+    json_t *texts = kap_matcher_list_to_json(&matchers);
+    kap_matcher_list_done(&matchers);
+    return texts;
+}
+
+/* Without a misspelt key, a rule would hold back more alerts than it is meant to. */
+static bool has_unused_key(const struct node *rule)
+{
+    for (const struct node *n = rule->first; n; n = n->next)
+        if (!n->is_used)
+            return true;
+    return false;
+}
+
+void convert_inhibitions(struct conversion *cv)
+{
+    size_t number = 1;
+    for (struct node *rule = node_take_first(cv, cv->root, "inhibit_rules", NODE_LIST); rule;
+         rule = rule->next, number++) {
+        if (!node_use(cv, rule, NODE_MAP))
+            continue;
+        const char *name = node_take_text(cv, rule, "name");
+        const char *id = convert_make_id(cv, "inhibitions/",
+                                         *name ? name : kap_arena_printf(cv->arena, "rule-%zu", number));
+        json_t *tree = json_pack("{s:o, s:o, s:o}", "source", take_side(cv, rule, "source_"), "target",
+                                 take_side(cv, rule, "target_"), "equal",
+                                 take_labels(cv, node_take(cv, rule, "equal", NODE_LIST)));
+        if (has_unused_key(rule))
+            convert_report_loss(cv, rule, "this rule has an unknown key, so it is left out and inhibits nothing");
+        else
+            convert_add_file(cv, "inhibitions/", id, json_incref(tree));
+        json_decref(tree);
+    }
+}

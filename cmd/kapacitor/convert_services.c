@@ -1,0 +1,451 @@
+/* convert: what becomes of the keys of each service. */
+#include "convert_services.h"
+
+#include "base/address.h"
+#include "base/base64.h"
+
+#include <strings.h>
+
+#define ADDRESS (KEY_FILE | KEY_URL | KEY_REQUIRED)
+#define SECRET (KEY_FILE | KEY_REQUIRED)
+
+static void set_text(json_t *object, const char *key, const char *text)
+{
+    json_object_set_new(object, key, json_string(text));
+}
+
+static void append_item(json_t *object, const char *key, json_t *item)
+{
+    if (!json_object_get(object, key))
+        json_object_set_new(object, key, json_array());
+    json_array_append_new(json_object_get(object, key), item);
+}
+
+static const char *take_secret(struct destination *d, struct node *map, const char *key)
+{
+    const char *text = node_take_secret(d->cv, map, key);
+    d->is_incomplete |= !text;
+    return text ? text : "";
+}
+
+/* A key with this value says what the handler does anyway. */
+static void accept_value(const struct node *map, const char *key, const char *value)
+{
+    struct node *n = node_find(map, key);
+    if (n && n->kind == NODE_TEXT && strcasecmp(n->text, value) == 0)
+        n->is_used = true;
+}
+
+/* Alertmanager has the root of an API where the section has the URL of one call. */
+static void extend_url(struct destination *d, const char *path)
+{
+    struct kap_str url = kap_json_get_str(d->to[TO_SECTION], "url");
+    url.n -= kap_str_has_suffix(url, KAP_STR("/"));
+    if (url.n)
+        json_object_set_new(d->to[TO_SECTION], "url", json_sprintf("%.*s%s", KAP_STR_ARG(url), path));
+}
+
+/* --- HTTP --- */
+
+static struct node *take_http(struct destination *d)
+{
+    return node_take(d->cv, d->node, "http_config", NODE_MAP);
+}
+
+static struct node *take_tls(struct destination *d)
+{
+    return node_take(d->cv, take_http(d), "tls_config", NODE_MAP);
+}
+
+static void convert_tls(struct destination *d)
+{
+    static const struct key_mapping keys[] = {
+        { "ca_file", TO_SECTION, "ssl-ca" },
+        { "cert_file", TO_SECTION, "ssl-cert" },
+        { "key_file", TO_SECTION, "ssl-key" },
+        { "insecure_skip_verify", TO_SECTION, "insecure-skip-verify", KEY_BOOL },
+        { 0 },
+    };
+    convert_keys(d, take_tls(d), keys, NULL);
+    for (const struct key_mapping *k = keys; !k->flags; k++)
+        if (json_object_get(d->to[TO_SECTION], k->ours))
+            convert_note(d->cv, node_find(take_tls(d), k->theirs), "each member needs this file at this path");
+}
+
+/* The credentials of `authorization`, or of its older form. */
+static const char *take_token(struct destination *d)
+{
+    struct node *authorization = node_take(d->cv, take_http(d), "authorization", NODE_MAP);
+    accept_value(authorization, "type", "Bearer");
+    return authorization ? take_secret(d, authorization, "credentials") : take_secret(d, take_http(d), "bearer_token");
+}
+
+/* --- webhooks --- */
+
+static const struct key_mapping webhook_keys[] = {
+    { "url", TO_OPTIONS, "url", ADDRESS | KEY_TEMPLATE },
+    { "timeout", TO_OPTIONS, "timeout", KEY_DURATION },
+    { 0 },
+};
+
+static void add_authorization(struct destination *d, json_t *headers)
+{
+    struct node *basic = node_take(d->cv, take_http(d), "basic_auth", NODE_MAP);
+    const char *token = take_token(d), *type = node_take_text(d->cv, node_find(take_http(d), "authorization"), "type");
+    KAP_AUTO_BUF struct kap_buf value = { 0 };
+    if (basic && *token)
+        convert_refuse(d->cv, basic, "only one of it and a token can be set");
+    if (basic) {
+        kap_buf_adds(&value, "Basic ");
+        kap_base64(&value, kap_str(kap_arena_printf(d->cv->arena, "%s:%s", take_secret(d, basic, "username"),
+                                                    take_secret(d, basic, "password"))));
+    } else if (*token) {
+        kap_buf_addf(&value, "%s %s", *type ? type : "Bearer", token);
+    }
+    if (value.n)
+        set_text(headers, "Authorization", value.p);
+}
+
+static void add_header(struct conversion *cv, struct node *header, json_t *headers)
+{
+    static const char *const lists[] = { "values", "secrets" };
+    KAP_AUTO_BUF struct kap_buf value = { 0 };
+    for (size_t i = 0; i < KAP_COUNT(lists); i++)
+        for (struct node *n = node_take_first(cv, node_use(cv, header, NODE_MAP), lists[i], NODE_LIST); n; n = n->next)
+            if (node_use(cv, n, NODE_TEXT))
+                kap_buf_addf(&value, "%s%s", value.n ? ", " : "", n->text);
+    if (value.n)
+        set_text(headers, header->key, value.p);
+}
+
+static void convert_webhook(struct destination *d)
+{
+    const struct node *limit = node_take(d->cv, d->node, "max_alerts", NODE_TEXT);
+    json_t *options = d->to[TO_OPTIONS], *headers = json_object();
+    int64_t most = 0;
+    set_text(options, "format", "alertmanager");
+    if (limit && (!kap_str_to_i64(kap_str(limit->text), &most) || most < 0))
+        convert_refuse(d->cv, limit, "\"%s\" is no number of alerts", limit->text);
+    if (most)
+        json_object_set_new(options, "max-alerts", json_integer(most));
+    if (node_take_bool(d->cv, take_tls(d), "insecure_skip_verify", false))
+        json_object_set_new(options, "skip-ssl-verification", json_true());
+    for (struct node *n = node_take_first(d->cv, take_http(d), "http_headers", NODE_MAP); n; n = n->next)
+        add_header(d->cv, n, headers);
+    add_authorization(d, headers);
+    if (json_object_size(headers))
+        json_object_set(options, "headers", headers);
+    json_decref(headers);
+    json_object_clear(d->to[TO_SECTION]);
+}
+
+/* --- Slack --- */
+
+static const struct key_mapping slack_keys[] = {
+    { "api_url", TO_SECTION, "url", KEY_FILE | KEY_URL },
+    { "title", TO_HANDLER, "title", KEY_TEMPLATE, "slack.default.title" },
+    { "text", TO_HANDLER, "text", KEY_TEMPLATE, "slack.default.text" },
+    { "channel", TO_OPTIONS, "channel", KEY_TEMPLATE },
+    { "username", TO_OPTIONS, "username", KEY_TEMPLATE, "slack.default.username" },
+    { "icon_emoji", TO_OPTIONS, "icon-emoji", KEY_TEMPLATE, "slack.default.iconemoji" },
+    { "icon_url", TO_OPTIONS, "icon-url", KEY_TEMPLATE, "slack.default.iconurl" },
+    { "color", TO_OPTIONS, "color", KEY_TEMPLATE, "slack.default.color" },
+    { "title_link", TO_OPTIONS, "title-link", KEY_TEMPLATE, "slack.default.titlelink" },
+    { "pretext", TO_OPTIONS, "pretext", KEY_TEMPLATE, "slack.default.pretext" },
+    { "footer", TO_OPTIONS, "footer", KEY_TEMPLATE, "slack.default.footer" },
+    { "fallback", TO_OPTIONS, "preview", KEY_TEMPLATE, "slack.default.fallback" },
+    { 0 },
+};
+
+static void convert_slack_fields(struct destination *d)
+{
+    static const struct key_mapping keys[] = { { "title", .ours = "title", .flags = KEY_TEMPLATE },
+                                               { "value", .ours = "value", .flags = KEY_TEMPLATE },
+                                               { 0 } };
+    const bool are_short = node_take_bool(d->cv, d->node, "short_fields", false);
+    for (struct node *n = node_take_first(d->cv, d->node, "fields", NODE_LIST); n; n = n->next) {
+        json_t *field = json_object();
+        convert_keys(d, node_use(d->cv, n, NODE_MAP), keys, field);
+        json_object_set_new(field, "short", json_boolean(node_take_bool(d->cv, n, "short", are_short)));
+        append_item(d->to[TO_OPTIONS], "fields", field);
+    }
+}
+
+static void convert_slack_buttons(struct destination *d)
+{
+    static const struct key_mapping keys[] = {
+        { "text", .ours = "text", .flags = KEY_TEMPLATE },
+        { "url", .ours = "url", .flags = KEY_TEMPLATE },
+        { "style", .ours = "style", .flags = KEY_TEMPLATE },
+        { 0 },
+    };
+    for (struct node *n = node_take_first(d->cv, d->node, "actions", NODE_LIST); n; n = n->next) {
+        json_t *button = json_object();
+        convert_keys(d, node_use(d->cv, n, NODE_MAP), keys, button);
+        if (strcmp(node_take_text(d->cv, n, "type"), "button") == 0 && json_object_get(button, "url") &&
+            json_object_get(button, "text"))
+            append_item(d->to[TO_OPTIONS], "buttons", json_incref(button));
+        else
+            convert_report_loss(d->cv, n, "only buttons with a text and a URL are converted; messages lack this one");
+        json_decref(button);
+    }
+}
+
+/* The destination's own webhook or token comes before a global one. */
+static void convert_slack_login(struct destination *d)
+{
+    const struct node *app = node_find(d->node, node_find(d->node, "app_token") ? "app_token" : "app_token_file");
+    const char *token = take_token(d), *app_token = take_secret(d, d->node, "app_token"),
+               *app_url = node_take_text(d->cv, d->node, "app_url");
+    json_t *section = d->to[TO_SECTION];
+    if (app && *app_token && (strcmp(app->key, app->shown) == 0 || !json_object_get(section, "url"))) {
+        set_text(section, "url", *app_url ? app_url : "https://slack.com/api/chat.postMessage");
+        token = *token ? token : app_token;
+    }
+    if (*token)
+        set_text(section, "token", token);
+    if (!json_object_get(section, "url") && !d->is_incomplete)
+        convert_refuse(d->cv, d->node, "api_url or app_token is missing, here and in global");
+}
+
+static void convert_slack(struct destination *d)
+{
+    convert_slack_login(d);
+    convert_tls(d);
+    convert_slack_fields(d);
+    convert_slack_buttons(d);
+}
+
+/* --- mail --- */
+
+static const struct key_mapping mail_keys[] = {
+    { "to", TO_OPTIONS, "to", KEY_TEMPLATE | KEY_REQUIRED },
+    { "from", TO_SECTION, "from", KEY_REQUIRED },
+    { "smarthost", TO_SECTION, "host", KEY_REQUIRED },
+    { "auth_username", TO_SECTION, "username" },
+    { "auth_password", TO_SECTION, "password", KEY_FILE },
+    { "html", TO_HANDLER, "text", KEY_TEMPLATE | KEY_HTML, "email.default.html" },
+    { 0 },
+};
+
+static void convert_mail_server(struct destination *d)
+{
+    json_t *section = d->to[TO_SECTION];
+    const struct kap_str smarthost = kap_str(node_take_text(d->cv, d->node, "smarthost"));
+    const struct kap_address address = kap_address_split(smarthost);
+    const int port = kap_address_read_port(smarthost);
+    if (port <= 0)
+        convert_refuse(d->cv, node_find(d->node, "smarthost"), "it must be HOST:PORT");
+    set_text(section, "host", address.name.n ? kap_arena_str(d->cv->arena, address.name).p : "localhost");
+    json_object_set_new(section, "port", json_integer(port));
+    json_object_set_new(section, "require-tls", json_boolean(node_take_bool(d->cv, d->node, "require_tls", true)));
+    if (node_take_bool(d->cv, node_take(d->cv, d->node, "tls_config", NODE_MAP), "insecure_skip_verify", false))
+        json_object_set_new(section, "no-verify", json_true());
+    if (node_take_bool(d->cv, d->node, "force_implicit_tls", port == 465) != (port == 465))
+        convert_report_loss(d->cv, node_find(d->node, "force_implicit_tls"),
+                            "TLS begins at once on port 465 and on no other, so the connection will fail");
+    accept_value(d->node, "hello", "localhost");
+    accept_value(d->node, "auth_identity", kap_json_get_cstr(section, "username"));
+    accept_value(d->node, "auth_secret", kap_json_get_cstr(section, "password"));
+}
+
+static void convert_mail_headers(struct destination *d)
+{
+    json_object_set_new(d->to[TO_HANDLER], "title",
+                        convert_default_text(d->cv, d->node, "email.default.subject", false));
+    for (struct node *n = node_take_first(d->cv, d->node, "headers", NODE_MAP); n; n = n->next) {
+        const char *own = strcasecmp(n->key, "to") == 0 ? "to" : strcasecmp(n->key, "from") == 0 ? "from" : NULL;
+        (void)node_use(d->cv, n, NODE_TEXT);
+        if (strcasecmp(n->key, "subject") == 0)
+            json_object_set_new(d->to[TO_HANDLER], "title", convert_text(d->cv, n, n->text, false));
+        else if (!own || strcmp(n->text, node_take_text(d->cv, d->node, own)) != 0)
+            convert_report_loss(d->cv, n, "of the headers only Subject is converted; mails do not get this value");
+    }
+}
+
+/* A handler has one text, in HTML, from which it derives the plain part. */
+static void convert_plain_text(struct destination *d)
+{
+    const struct node *plain = node_take(d->cv, d->node, "text", NODE_TEXT);
+    if (!plain || !*plain->text)
+        return;
+    if (json_object_get(d->to[TO_HANDLER], "text"))
+        convert_report_loss(d->cv, plain, "the plain part of each mail is derived from its HTML instead");
+    else
+        json_object_set_new(d->to[TO_HANDLER], "text", convert_plain_to_html(d->cv, plain));
+}
+
+static void convert_mail(struct destination *d)
+{
+    const struct node *from = node_find(d->node, "from");
+    json_object_set_new(d->to[TO_OPTIONS], "to", json_pack("[O]", json_object_get(d->to[TO_OPTIONS], "to")));
+    if (from && (!strchr(from->text, '@') || strstr(from->text, "{{"))) {
+        convert_report_loss(d->cv, from, "the sender must be one fixed address");
+        d->is_incomplete = true;
+    }
+    convert_mail_server(d);
+    convert_mail_headers(d);
+    convert_plain_text(d);
+}
+
+/* --- other chats --- */
+
+static const struct key_mapping telegram_keys[] = {
+    { "api_url", TO_SECTION, "url", KEY_URL },
+    { "bot_token", TO_SECTION, "token", SECRET },
+    { "chat_id", TO_OPTIONS, "chat-id", SECRET },
+    { "message_thread_id", TO_OPTIONS, "message-thread-id" },
+    { "parse_mode", TO_OPTIONS, "parse-mode" },
+    { "disable_notifications", TO_OPTIONS, "disable-notification", KEY_BOOL },
+    { "message", TO_HANDLER, "text", KEY_TEMPLATE, "telegram.default.message" },
+    { 0 },
+};
+
+static void convert_telegram(struct destination *d)
+{
+    extend_url(d, "/bot");
+    if (!node_find(d->node, "parse_mode"))
+        set_text(d->to[TO_OPTIONS], "parse-mode", "HTML");
+    if (!json_object_get(d->to[TO_HANDLER], "text")) /* The default text has no markup. */
+        json_object_del(d->to[TO_OPTIONS], "parse-mode");
+    json_object_set_new(d->to[TO_OPTIONS], "disable-web-page-preview", json_true());
+}
+
+static const struct key_mapping discord_keys[] = {
+    { "webhook_url", TO_SECTION, "url", ADDRESS },
+    { "username", TO_OPTIONS, "username" },
+    { "avatar_url", TO_OPTIONS, "avatar-url" },
+    { "title", TO_HANDLER, "title", KEY_TEMPLATE, "discord.default.title" },
+    { "message", TO_HANDLER, "text", KEY_TEMPLATE, "discord.default.message" },
+    { 0 },
+};
+
+static const struct key_mapping teams_keys[] = {
+    { "webhook_url", TO_OPTIONS, "channel-url", ADDRESS },
+    { "title", TO_HANDLER, "title", KEY_TEMPLATE, "msteams.default.title" },
+    { "text", TO_HANDLER, "text", KEY_TEMPLATE, "msteams.default.text" },
+    { 0 },
+};
+
+static const struct key_mapping teams2_keys[] = {
+    { "webhook_url", TO_OPTIONS, "channel-url", ADDRESS },
+    { "title", TO_HANDLER, "title", KEY_TEMPLATE, "msteamsv2.default.title" },
+    { "text", TO_HANDLER, "text", KEY_TEMPLATE, "msteamsv2.default.text" },
+    { 0 },
+};
+
+static const struct key_mapping mattermost_keys[] = {
+    { "webhook_url", TO_OPTIONS, "url", ADDRESS },
+    { "channel", TO_OPTIONS, "channel", KEY_TEMPLATE },
+    { "username", TO_OPTIONS, "username", KEY_TEMPLATE },
+    { "icon_url", TO_OPTIONS, "icon", KEY_TEMPLATE },
+    { "icon_emoji", TO_OPTIONS, "icon", KEY_TEMPLATE },
+    { "title", TO_HANDLER, "title", KEY_TEMPLATE, "mattermost.default.title" },
+    { "text", TO_HANDLER, "text", KEY_TEMPLATE, "mattermost.default.text" },
+    { 0 },
+};
+
+/* --- pagers --- */
+
+static const struct key_mapping pagerduty_keys[] = {
+    { "url", TO_SECTION, "url", KEY_URL },
+    { "routing_key", TO_OPTIONS, "routing-key", KEY_FILE | KEY_TEMPLATE },
+    { "service_key", TO_OPTIONS, "service-key", KEY_FILE | KEY_TEMPLATE },
+    { "description", TO_HANDLER, "title", KEY_TEMPLATE, "pagerduty.default.description" },
+    { 0 },
+};
+
+/* With a service key Alertmanager uses version 1 of the API, whatever `url` says. */
+static void convert_pagerduty(struct destination *d)
+{
+    static const struct key_mapping keys[] = { { "href", .ours = "href", .flags = KEY_TEMPLATE },
+                                               { "text", .ours = "text", .flags = KEY_TEMPLATE },
+                                               { 0 } };
+    if (json_object_size(d->to[TO_OPTIONS]) == 0 && !d->is_incomplete)
+        convert_refuse(d->cv, d->node, "routing_key or service_key is missing");
+    if (json_object_get(d->to[TO_OPTIONS], "service-key")) {
+        d->kind = "pagerduty";
+        json_object_del(d->to[TO_OPTIONS], "routing-key");
+        json_object_del(d->to[TO_SECTION], "url");
+        return;
+    }
+    for (struct node *n = node_take_first(d->cv, d->node, "links", NODE_LIST); n; n = n->next) {
+        json_t *link = json_object();
+        convert_keys(d, node_use(d->cv, n, NODE_MAP), keys, link);
+        if (json_object_get(link, "href"))
+            append_item(d->to[TO_OPTIONS], "links", json_incref(link));
+        json_decref(link);
+    }
+}
+
+static const struct key_mapping opsgenie_keys[] = {
+    { "api_url", TO_SECTION, "url", KEY_URL },
+    { "api_key", TO_SECTION, "api-key", SECRET },
+    { "message", TO_HANDLER, "title", KEY_TEMPLATE, "opsgenie.default.message" },
+    { "description", TO_HANDLER, "text", KEY_TEMPLATE, "opsgenie.default.description" },
+    { 0 },
+};
+
+static void convert_opsgenie(struct destination *d)
+{
+    extend_url(d, "/v2/alerts");
+    set_text(d->to[TO_OPTIONS], "recovery_action", "close");
+    json_object_set_new(d->to[TO_OPTIONS], "details", json_true());
+    for (struct node *n = node_take_first(d->cv, d->node, "responders", NODE_LIST); n; n = n->next) {
+        const char *type = node_take_text(d->cv, node_use(d->cv, n, NODE_MAP), "type");
+        const bool is_team = strcasecmp(type, "team") == 0;
+        const struct node *name = node_take(d->cv, n, is_team ? "name" : "username", NODE_TEXT);
+        if (name && (is_team || strcasecmp(type, "user") == 0)) {
+            append_item(d->to[TO_OPTIONS], is_team ? "teams-list" : "recipients-list",
+                        convert_text(d->cv, name, name->text, false));
+        } else {
+            convert_report_loss(d->cv, n,
+                                "only a team by name or a user by username is converted; this one is not notified");
+            node_use_all(n);
+        }
+    }
+}
+
+static const struct key_mapping victorops_keys[] = {
+    { "api_url", TO_SECTION, "url", KEY_URL },
+    { "api_key", TO_SECTION, "api-key", SECRET },
+    { "routing_key", TO_OPTIONS, "routing-key", KEY_TEMPLATE | KEY_REQUIRED },
+    { "state_message", TO_HANDLER, "text", KEY_TEMPLATE, "victorops.default.state_message" },
+    { 0 },
+};
+
+static const struct key_mapping pushover_keys[] = {
+    { "token", TO_SECTION, "token", SECRET },
+    { "user_key", TO_OPTIONS, "user-key", SECRET | KEY_TEMPLATE },
+    { "title", TO_OPTIONS, "title", KEY_TEMPLATE, "pushover.default.title" },
+    { "message", TO_HANDLER, "text", KEY_TEMPLATE, "pushover.default.message" },
+    { "url", TO_OPTIONS, "url", KEY_TEMPLATE, "pushover.default.url" },
+    { "url_title", TO_OPTIONS, "url-title", KEY_TEMPLATE },
+    { "device", TO_OPTIONS, "device", KEY_TEMPLATE },
+    { "sound", TO_OPTIONS, "sound", KEY_TEMPLATE },
+    { "retry", TO_OPTIONS, "retry", KEY_DURATION },
+    { "expire", TO_OPTIONS, "expire", KEY_DURATION },
+    { 0 },
+};
+
+/* Alertmanager's default priority is that of emergencies. */
+static void convert_pushover(struct destination *d)
+{
+    json_object_set_new(d->to[TO_OPTIONS], "emergency", json_boolean(!node_find(d->node, "priority")));
+}
+
+const struct service convert_services[] = {
+    { "webhook_configs", "post", NULL, webhook_keys, convert_webhook },
+    { "slack_configs", "slack", "slack_", slack_keys, convert_slack, .omits_resolved = true, .has_workspaces = true },
+    { "email_configs", "smtp", "smtp_", mail_keys, convert_mail, .omits_resolved = true },
+    { "telegram_configs", "telegram", "telegram_", telegram_keys, convert_telegram },
+    { "discord_configs", "discord", NULL, discord_keys, convert_tls, .has_workspaces = true },
+    { "msteams_configs", "teams", NULL, teams_keys, .section_needs = "channel-url" },
+    { "msteamsv2_configs", "teams", NULL, teams2_keys, .section_needs = "channel-url" },
+    { "mattermost_configs", "mattermost", "mattermost_", mattermost_keys },
+    { "pagerduty_configs", "pagerduty2", "pagerduty_", pagerduty_keys, convert_pagerduty },
+    { "opsgenie_configs", "opsgenie2", "opsgenie_", opsgenie_keys, convert_opsgenie },
+    { "victorops_configs", "victorops", "victorops_", victorops_keys },
+    { "pushover_configs", "pushover", NULL, pushover_keys, convert_pushover, .section_needs = "user-key" },
+    { 0 },
+};

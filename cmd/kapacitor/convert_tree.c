@@ -1,0 +1,338 @@
+/* convert: the nodes of alertmanager.yml, their values, and the files that they name. */
+#include "convert.h"
+
+#include "base/base64.h"
+#include "base/duration.h"
+#include "base/prom_duration.h"
+#include "base/yaml.h"
+#include "client/program.h"
+#include "config/definitions/definitions.h"
+
+#include <glob.h>
+
+enum { ID_BYTES = 120 }; /* The name of a file has at most 255. */
+
+/* --- messages --- */
+
+void convert_refuse(struct conversion *cv, const struct node *at, const char *fmt, ...)
+{
+    va_list args;
+    if (cv->error.status != KAP_OK)
+        return;
+    va_start(args, fmt);
+    (void)kap_vfail(&cv->error, KAP_EINVAL, fmt, args);
+    va_end(args);
+    if (at && *at->shown)
+        (void)kap_wrap(&cv->error, "%s", at->shown);
+    (void)kap_wrap(&cv->error, "%s:%zu", cv->path, at ? at->line : 1);
+}
+
+__attribute__((format(printf, 4, 0))) static void add_remark(struct conversion *cv, const struct node *at, bool is_loss,
+                                                             const char *fmt, va_list args)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (cv->is_dry)
+        return;
+    kap_buf_addf(&text, "%s%s", at->shown, *at->shown ? ": " : "");
+    kap_buf_vaddf(&text, fmt, args);
+    cv->remarks = KAP_ARENA_ROOM(cv->arena, cv->remarks, cv->nremarks);
+    cv->remarks[cv->nremarks++] = (struct remark){ at->line, is_loss, kap_arena_strdup(cv->arena, text.p) };
+}
+
+void convert_note(struct conversion *cv, const struct node *at, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    add_remark(cv, at, false, fmt, args);
+    va_end(args);
+}
+
+void convert_report_loss(struct conversion *cv, const struct node *at, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    add_remark(cv, at, true, fmt, args);
+    va_end(args);
+}
+
+/* --- nodes --- */
+
+struct node *node_find(const struct node *map, const char *key)
+{
+    struct node *n = map && map->kind == NODE_MAP ? map->first : NULL;
+    while (n && strcmp(n->key, key) != 0)
+        n = n->next;
+    return n;
+}
+
+struct node *node_use(struct conversion *cv, struct node *n, enum node_kind kind)
+{
+    static const char *const names[] = { "empty", "a single value", "a list", "a mapping of keys to values" };
+    if (!n)
+        return NULL;
+    n->is_used = true;
+    if (n->kind != kind && n->kind != NODE_NULL)
+        convert_refuse(cv, n, "expected %s, found %s", names[kind], names[n->kind]);
+    return n->kind == kind ? n : NULL;
+}
+
+struct node *node_take(struct conversion *cv, struct node *map, const char *key, enum node_kind kind)
+{
+    return node_use(cv, node_find(map, key), kind);
+}
+
+struct node *node_take_first(struct conversion *cv, struct node *map, const char *key, enum node_kind kind)
+{
+    const struct node *n = node_take(cv, map, key, kind);
+    return n ? n->first : NULL;
+}
+
+const char *node_take_text(struct conversion *cv, struct node *map, const char *key)
+{
+    const struct node *n = node_take(cv, map, key, NODE_TEXT);
+    return n ? n->text : "";
+}
+
+bool node_take_bool(struct conversion *cv, struct node *map, const char *key, bool otherwise)
+{
+    static const char *const words[] = { "false", "true", "no", "yes", "off", "on", "n", "y" };
+    const struct node *n = node_take(cv, map, key, NODE_TEXT);
+    for (size_t i = 0; n && i < KAP_COUNT(words); i++)
+        if (kap_str_is_nocase(kap_str(n->text), words[i]))
+            return i % 2 == 1;
+    if (n)
+        convert_refuse(cv, n, "must be true or false, not \"%s\"", n->text);
+    return otherwise;
+}
+
+/* Time limits have the syntax of Go. */
+int64_t node_take_duration(struct conversion *cv, struct node *map, const char *key, int64_t otherwise_ns)
+{
+    const struct node *n = node_take(cv, map, key, NODE_TEXT);
+    int64_t ns;
+    if (!n)
+        return otherwise_ns;
+    if ((kap_duration_parse_prometheus(kap_str(n->text), &ns, NULL) == KAP_OK ||
+         kap_duration_parse_go(kap_str(n->text), &ns, NULL) == KAP_OK) &&
+        ns >= 0)
+        return ns;
+    convert_refuse(cv, n, "\"%s\" is no duration, such as 30s or 1h30m", n->text);
+    return otherwise_ns;
+}
+
+json_t *convert_write_duration(int64_t ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_duration_format_influx(&text, ns);
+    return json_string(text.p);
+}
+
+void node_use_all(struct node *n)
+{
+    if (!n)
+        return;
+    n->is_used = true;
+    for (struct node *child = n->first; child; child = child->next)
+        node_use_all(child);
+}
+
+static struct node *copy_node(struct conversion *cv, const struct node *from)
+{
+    struct node *n = KAP_ARENA_NEW(cv->arena, struct node), **end = &n->first;
+    *n = (struct node){ from->kind, from->key, from->shown, from->text, from->line };
+    for (const struct node *child = from->first; child; child = child->next, end = &(*end)->next)
+        *end = copy_node(cv, child);
+    return n;
+}
+
+void node_add_copy(struct conversion *cv, struct node *map, const char *key, const struct node *from)
+{
+    struct node *n = copy_node(cv, from);
+    node_use_all(node_find(map, key));
+    n->key = key;
+    n->next = map->first;
+    map->first = n;
+}
+
+/* --- the configuration --- */
+
+/* Each use of an anchor gets nodes of its own, because one service may take a key that another one loses. */
+static struct node *make_node(struct conversion *cv, const struct kap_map *lines, json_t *v, const char *key,
+                              size_t line)
+{
+    struct node *n = KAP_ARENA_NEW(cv->arena, struct node), **end = &n->first;
+    n->kind = json_is_object(v) ? NODE_MAP : json_is_array(v) ? NODE_LIST : json_is_string(v) ? NODE_TEXT : NODE_NULL;
+    n->key = n->shown = kap_arena_strdup(cv->arena, key);
+    n->text = kap_arena_str(cv->arena, kap_json_text(v)).p;
+    n->line = line;
+    if (strlen(n->text) != json_string_length(v))
+        convert_refuse(cv, n, "it has a null character");
+    for (void *it = json_object_iter(v); it; it = json_object_iter_next(v, it), end = &(*end)->next) {
+        const char *name = json_object_iter_key(it);
+        *end = make_node(cv, lines, json_object_iter_value(it), name, kap_yaml_find_line(lines, v, name));
+    }
+    for (size_t i = 0; i < json_array_size(v); i++, end = &(*end)->next) {
+        const size_t own = kap_yaml_find_line(lines, json_array_get(v, i), NULL);
+        *end = make_node(cv, lines, json_array_get(v, i), key, own ? own : line);
+    }
+    return n;
+}
+
+/* Returns the first document. */
+static struct node *read_documents(struct conversion *cv, struct kap_str text)
+{
+    struct kap_map *lines;
+    struct kap_error err;
+    json_t *documents;
+    if (kap_yaml_read_located(text, &documents, &lines, &err) != KAP_OK) {
+        (void)kap_yaml_name_file(&err, cv->path);
+        cv->error = err;
+        return NULL;
+    }
+    const struct node *all = make_node(cv, lines, documents, "", 1);
+    json_decref(documents);
+    kap_map_free(lines);
+    return all->first;
+}
+
+static void decode_secret(struct conversion *cv, const struct node *data)
+{
+    for (struct node *file = data->first; file; file = file->next) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        if (!kap_base64_decode(&text, kap_str_trim(kap_str(file->text))))
+            convert_refuse(cv, file, "the data of a Secret must be in base64");
+        file->text = kap_arena_str(cv->arena, kap_buf_str(&text)).p;
+    }
+}
+
+/* The configuration in a Secret or a ConfigMap of Kubernetes. Its lines are counted from that of its key. */
+static struct node *read_embedded(struct conversion *cv, const struct node *document, const char *key)
+{
+    static const char *const names[] = { "alertmanager.yaml", "alertmanager.yml", "config.yml" };
+    struct node *data = node_find(document, key);
+    const struct node *kind = node_find(document, "kind"), *file = NULL;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (size_t i = 0; !file && i < KAP_COUNT(names); i++)
+        file = node_find(data, names[i]);
+    if (!kind || !file)
+        return NULL;
+    if (strcmp(kind->text, "Secret") == 0 && strcmp(key, "data") == 0)
+        decode_secret(cv, data);
+    cv->embedded = data;
+    for (size_t i = 0; i < file->line; i++)
+        kap_buf_addc(&text, '\n');
+    kap_buf_adds(&text, file->text + kap_utf8_mark(kap_str(file->text)));
+    return cv->error.status == KAP_OK ? read_documents(cv, kap_buf_str(&text)) : NULL;
+}
+
+static void choose_document(struct conversion *cv, struct node *first)
+{
+    for (struct node *document = first; document; document = document->next) {
+        if (!cv->root && node_find(document, "route")) {
+            cv->root = document;
+        } else if (cv->root && cv->embedded && node_find(document, "kind")) {
+            convert_note(cv, document, "this resource is not read");
+        } else if (cv->root || !node_find(document, "kind")) {
+            convert_report_loss(cv, document, "this document is left out: a configuration is one document");
+        } else {
+            choose_document(cv, read_embedded(cv, document, node_find(document, "stringData") ? "stringData" : "data"));
+        }
+    }
+}
+
+void convert_read_file(struct conversion *cv)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (kap_program_read(cv->path, &text, &cv->error) != KAP_OK)
+        return;
+    struct node *first = read_documents(cv, kap_buf_str(&text));
+    choose_document(cv, first);
+    if (!node_use(cv, cv->root, NODE_MAP))
+        convert_refuse(cv, first, "it has no key \"route\", so it is no configuration of Alertmanager");
+}
+
+/* --- other files --- */
+
+static void add_matches(const struct conversion *cv, const char *pattern, json_t *paths)
+{
+    const char *slash = strrchr(cv->path, '/');
+    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    glob_t found;
+    for (const char *c = cv->path; *pattern != '/' && slash && c <= slash; c++)
+        kap_buf_addf(&whole, "%s%c", strchr("*?[\\", *c) ? "\\" : "", *c);
+    kap_buf_adds(&whole, pattern);
+    if (glob(whole.p, GLOB_MARK, NULL, &found) != 0)
+        return;
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        if (!kap_str_has_suffix(kap_str(found.gl_pathv[i]), KAP_STR("/")))
+            json_array_append_new(paths, json_string_nocheck(found.gl_pathv[i]));
+    globfree(&found);
+}
+
+json_t *convert_find_files(struct conversion *cv, const struct node *path)
+{
+    json_t *paths = json_array();
+    add_matches(cv, path->text, paths);
+    for (const char *rest = path->text;
+         !json_array_size(paths) && (rest = strpbrk(rest, "/\\")) && strcmp(++rest, "*") != 0;) {
+        add_matches(cv, rest, paths);
+        if (json_array_size(paths))
+            convert_note(cv, path, "%s is not there, so %s beside this file is read", path->text, rest);
+    }
+    return paths;
+}
+
+static const char *read_named_file(struct conversion *cv, const struct node *path)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_error err;
+    json_t *found = convert_find_files(cv, path);
+    const char *first = json_string_value(json_array_get(found, 0));
+    enum kap_status st = first ? kap_program_read(first, &text, &err)
+                               : kap_fail(&err, KAP_ENOTFOUND, "there is no file %s", path->text);
+    const struct kap_str value = kap_str_trim(kap_buf_str(&text));
+    if (st == KAP_OK && value.n == 0)
+        st = kap_fail(&err, KAP_EINVAL, "%s is empty", first);
+    json_decref(found);
+    if (st == KAP_OK)
+        return kap_arena_str(cv->arena, value).p;
+    convert_report_loss(cv, path, "%s; put it beside this file, and convert again", err.msg);
+    return NULL;
+}
+
+const char *node_take_secret(struct conversion *cv, struct node *map, const char *key)
+{
+    const char *text = node_take_text(cv, map, key);
+    const struct node *path = node_take(cv, map, kap_arena_printf(cv->arena, "%s_file", key), NODE_TEXT);
+    if (!path || !*path->text)
+        return text;
+    if (*text)
+        convert_refuse(cv, path, "only one of it and %s can be set", key);
+    return read_named_file(cv, path);
+}
+
+/* --- the result --- */
+
+const char *convert_make_id(struct conversion *cv, const char *folder, const char *name)
+{
+    KAP_AUTO_BUF struct kap_buf stem = { 0 };
+    const bool is_element = strchr(folder, '@') != NULL; /* of a section, whose name is in ASCII and has no dots */
+    const struct kap_str cut = kap_utf8_cut(kap_str(name), ID_BYTES);
+    for (size_t at = 0, n; at < cut.n; at += n) {
+        uint32_t rune = 0;
+        n = kap_utf8_decode(cut.p + at, cut.n - at, &rune);
+        n = KAP_MAX(n, 1);
+        const struct kap_str one = kap_strn(cut.p + at, n);
+        const bool fits = rune == '.' ? at && !is_element : n == 1 || !is_element;
+        kap_buf_add(&stem, fits && kap_id_valid(one) ? one : KAP_STR("_"));
+    }
+    const char *id = kap_arena_str(cv->arena, kap_buf_str(&stem)).p;
+    for (size_t n = 2; json_object_get(cv->files, kap_arena_printf(cv->arena, "%s%s.yaml", folder, id)); n++)
+        id = kap_arena_printf(cv->arena, "%s%c%zu", kap_buf_str(&stem).p, is_element ? '-' : '.', n);
+    return id;
+}
+
+void convert_add_file(struct conversion *cv, const char *folder, const char *id, json_t *tree)
+{
+    json_object_set_new(cv->files, kap_arena_printf(cv->arena, "%s%s.yaml", folder, id), tree);
+}

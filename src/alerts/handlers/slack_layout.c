@@ -1,0 +1,109 @@
+/* Reads and writes the fields, buttons and further texts of a Slack attachment. */
+#include "alerts/handlers/slack_layout.h"
+
+#include "alerts/notify/from_data.h"
+#include "alerts/notify/spec.h"
+
+enum { LABEL, VALUE, STYLE, TEXTS };
+enum { PART_CHARS = 2000 };
+
+struct kap_slack_item {
+    struct kap_str texts[TEXTS]; /* templates; a field has no style */
+    bool is_short;
+};
+
+static const char *const field_keys[] = { "title", "value", NULL }, *const button_keys[] = { "text", "url", "style",
+                                                                                             NULL };
+
+/* Removes "short" from the fields of the list. */
+static enum kap_status read_items(const char *key, json_t *list, const char *const *keys, struct kap_slack_items *ret,
+                                  struct kap_arena *arena, struct kap_error *err)
+{
+    ret->v = KAP_ARENA_ARRAY(arena, struct kap_slack_item, json_array_size(list) + 1);
+    for (ret->n = 0; ret->n < json_array_size(list); ret->n++) {
+        struct kap_slack_item *item = &ret->v[ret->n];
+        json_t *object = json_array_get(list, ret->n);
+        const json_t *is_short = keys == field_keys ? json_object_get(object, "short") : NULL;
+        if (is_short && !json_is_boolean(is_short))
+            return kap_option_type_error(err, "short", "bool", is_short);
+        item->is_short = json_is_true(is_short);
+        if (is_short)
+            json_object_del(object, "short");
+        KAP_TRY(kap_option_item(key, list, ret->n, keys, item->texts, arena, err));
+        if (keys == button_keys && (!item->texts[LABEL].n || !item->texts[VALUE].n))
+            return kap_fail(err, KAP_EINVAL, "'%s[%zu]' needs text and url", key, ret->n);
+        for (size_t k = 0; keys[k]; k++)
+            KAP_TRY(kap_event_render_check(keys[k], item->texts[k], err));
+    }
+    return KAP_OK;
+}
+
+enum kap_status kap_slack_layout_read(struct kap_slack_layout *layout, struct kap_arena *arena, const char *key,
+                                      const json_t *value, struct kap_error *err)
+{
+    const bool is_fields = kap_str_is_nocase(kap_str(key), "fields");
+    if (!is_fields && !kap_str_is_nocase(kap_str(key), "buttons"))
+        return KAP_ENOTFOUND;
+    if (!json_is_array(value))
+        return json_is_null(value) ? KAP_OK : kap_option_no_list(err, key, value);
+    json_t *list = json_deep_copy(value);
+    const enum kap_status st = read_items(key, list, is_fields ? field_keys : button_keys,
+                                          is_fields ? &layout->fields : &layout->buttons, arena, err);
+    json_decref(list);
+    return st;
+}
+
+static void write_text(const struct kap_rendering *r, const char *key, struct kap_str text,
+                       const struct kap_mark *marks)
+{
+    if (text.n)
+        kap_json_member_str(r->j, key, kap_cut(kap_event_text(r->ev, text, marks, r->arena), PART_CHARS, r->arena));
+}
+
+/* A button whose URL is empty for this alert is left out. */
+static enum kap_status write_item(const struct kap_slack_item *item, const char *const *keys,
+                                  const struct kap_rendering *r, const struct kap_mark *marks)
+{
+    struct kap_str texts[TEXTS] = { 0 };
+    for (size_t k = 0; keys[k]; k++)
+        KAP_TRY(kap_event_render(keys[k], item->texts[k], r->ev, r->env, r->arena, &texts[k], r->err));
+    if (keys == button_keys && kap_str_trim(texts[VALUE]).n == 0)
+        return KAP_OK;
+    kap_json_object(r->j);
+    write_text(r, keys[LABEL], texts[LABEL], marks);
+    if (keys == field_keys) {
+        write_text(r, "value", texts[VALUE], marks);
+        kap_json_member_bool(r->j, "short", item->is_short);
+    } else {
+        kap_json_member_cstr(r->j, "type", "button");
+        kap_json_member_str(r->j, "url",
+                            kap_str_trim(kap_event_url(r->ev, texts[VALUE], item->texts[VALUE], r->arena)));
+        write_text(r, "style", texts[STYLE], marks);
+    }
+    kap_json_object_end(r->j);
+    return KAP_OK;
+}
+
+static enum kap_status write_items(const char *key, struct kap_slack_items items, const char *const *keys,
+                                   const struct kap_rendering *r, const struct kap_mark *marks)
+{
+    if (items.n == 0)
+        return KAP_OK;
+    kap_json_key(r->j, key);
+    kap_json_array(r->j);
+    for (size_t i = 0; i < items.n; i++)
+        KAP_TRY(write_item(&items.v[i], keys, r, marks));
+    kap_json_array_end(r->j);
+    return KAP_OK;
+}
+
+enum kap_status kap_slack_layout_write(const struct kap_slack_layout *layout, const struct kap_rendering *r,
+                                       const struct kap_mark *marks)
+{
+    if (layout->title_link.n)
+        kap_json_member_str(r->j, "title_link", layout->title_link);
+    write_text(r, "pretext", layout->pretext, marks);
+    write_text(r, "footer", layout->footer, marks);
+    KAP_TRY(write_items("fields", layout->fields, field_keys, r, marks));
+    return write_items("actions", layout->buttons, button_keys, r, marks);
+}

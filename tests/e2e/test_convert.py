@@ -1,0 +1,363 @@
+#!/usr/bin/env python3
+"""`kapacitor convert`: its reports, and its result on a server beside Alertmanager and amtool.
+
+usage: test_convert.py DEBUG_BUILD [RELEASE_BUILD]
+
+KAP_SEED repeats a run. CONFIGURATIONS names a folder with further NAME/alertmanager.yml, whose routes are compared too.
+"""
+import base64
+import email
+import email.policy
+import json
+import os
+import pathlib
+import random
+import re
+import socket
+import subprocess
+import sys
+import tempfile
+import textwrap
+import unittest
+import urllib.parse
+import urllib.request
+
+import yaml
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from aiosmtpd.controller import Controller  # noqa: E402
+from cluster import SOAK, Cluster, free_ports, requires, wait_for  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+SEED = int(os.environ.get('KAP_SEED') or random.randrange(1 << 32))
+URL = 'http://127.0.0.1:9/'  # Nothing is sent there.
+SMALL = 'route:\n  receiver: a\nreceivers:\n- name: a\n  webhook_configs:\n  - url: ' + URL + '\n'
+LARGE = '''
+global:
+  resolve_timeout: 5m
+  smtp_smarthost: '[::1]:587'
+  smtp_from: Alerts <alerts@example.org>
+  smtp_tls_config: {insecure_skip_verify: yes}
+  slack_api_url: URL
+  opsgenie_api_key: 0123
+  http_config: {follow_redirects: true, tls_config: {insecure_skip_verify: false}}
+route:
+  receiver: chats
+  group_by: [alertname]
+  repeat_interval: 1y
+  routes:
+  - {receiver: pagers, matchers: [team=db], group_by: ['...'], mute_time_intervals: [office], routes: [{match: {a: 1}, receiver: ops/hook}]}
+  - {receiver: mail, match: {team: web}, group_by: [], active_time_intervals: [office]}
+time_intervals:
+- name: office
+  time_intervals: [{weekdays: ['Monday:friday'], times: [{start_time: '09:00', end_time: '17:00'}], location: Europe/Berlin}]
+inhibit_rules:
+- {source_match: {a: b}, target_match_re: {c: d.*}, equal: [e]}
+receivers:
+- name: chats
+  slack_configs:
+  - &slack {channel: '#a', send_resolved: true, fields: [{title: a, value: b}], actions: [{type: button, text: a, url: 'URL'}]}
+  - {<<: *slack, channel: '#b', app_token: xoxb, app_url: 'URL'}
+  telegram_configs: [{api_url: 'URL', bot_token: t, chat_id: -100, message: '{{ template "telegram.default.message" . }}'}]
+  discord_configs: [{webhook_url: 'URL', title: '{{ .Status }}'}]
+  msteamsv2_configs: [{webhook_url: 'URL'}]
+  mattermost_configs: [{webhook_url: 'URL', icon_emoji: ':x:'}]
+- name: pagers
+  pagerduty_configs: [{routing_key: r, url: 'URL', links: [{href: '{{ .ExternalURL }}'}]}, {service_key: s}]
+  opsgenie_configs: [{api_url: 'URL', responders: [{type: team, name: db}]}]
+  victorops_configs: [{api_url: 'URL', api_key: k, routing_key: r}]
+  pushover_configs: [{token: t, user_key: u, retry: 1m30s}]
+- name: mail
+  email_configs: [{to: 'a@example.org, b@example.org', text: '1 < {{ len .Alerts }}', headers: {subject: s}}]
+- name: ops/hook
+  webhook_configs:
+  - {url: 'URL', max_alerts: 5, timeout: 2s, http_config: {authorization: {credentials: c}, http_headers: {X-A: {values: [a, b]}}}}
+- name: unused
+  slack_configs: [{image_url: 'URL'}]
+'''.replace(': URL', ': ' + URL).replace("'URL'", repr(URL))
+
+
+class Converting(unittest.TestCase):
+    maxDiff = None
+
+    def setUp(self):
+        print(f'KAP_SEED={SEED}')
+        self.random = random.Random(SEED)
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix='kap-convert-')))
+        self.file, self.site = self.folder / 'am.yml', self.folder / 'site'
+
+    def run_client(self, *args):
+        done = subprocess.run([BUILD / 'cmd/kapacitor', *args], cwd=self.folder, capture_output=True, text=True, timeout=120)
+        return done.returncode, done.stdout + done.stderr
+
+    def convert(self, config, code=0):
+        """Returns the output."""
+        self.file.write_bytes((config if isinstance(config, str) else yaml.safe_dump(config)).encode())
+        status, output = self.run_client('convert', '-force', 'am.yml', 'site')
+        self.assertEqual(status, code, output)
+        return output
+
+    def read_site(self):
+        return {str(path.relative_to(self.site))[:-5]: yaml.safe_load(path.read_text()) for path in self.site.glob('*/*')}
+
+
+def list_mappings(value, key=''):
+    """All but those whose keys are labels or headers."""
+    if isinstance(value, dict) and not re.search('match|http_headers', key):
+        yield value
+    for name, child in value.items() if isinstance(value, dict) else [(key, v) for v in value] if isinstance(value, list) else ():
+        yield from list_mappings(child, name)
+
+
+class Files(Converting):
+    tests_per_part = 6
+
+    def test_settings_are_inherited_and_written_out(self):
+        self.assertIn('no route sends alerts to unused', self.convert('\ufeff---\n---' + LARGE.replace('\n', '\r\n')))
+        site = self.read_site()
+        self.assertEqual(site['handlers/mail'], {
+            'topic': 'alertmanager', 'id': 'mail', 'kind': 'smtp', 'match': '"team" == \'web\' AND level() != OK', 'always-end': False,
+            'group': {'by': [], 'wait': '30s', 'interval': '5m'}, 'repeat': '365d', 'hours': ['mon,tue,wed,thu,fri 09:00-17:00'], 'zone': 'Europe/Berlin',
+            'options': {'to': ['a@example.org, b@example.org']}, 'title': 's', 'text': '<pre>1 &lt; {{ len .Alerts }}</pre>'})
+        self.assertEqual(site['config/smtp'], {'enabled': True, 'from': 'Alerts <alerts@example.org>', 'host': '::1', 'port': 587,
+                                               'require-tls': True, 'no-verify': True})
+        self.assertEqual(site['handlers/pagers']['hours'], ['mon,tue,wed,thu,fri 00:00-09:00', 'sat,sun 00:00-24:00', 'mon,tue,wed,thu,fri 17:00-24:00'])
+        hook = site['handlers/ops_hook']
+        self.assertEqual((hook['group']['by'], hook.get('hours'), hook['options']['headers']), (['...'], None, {'X-A': 'a, b', 'Authorization': 'Bearer c'}))
+        self.assertEqual(site['config/opsgenie2'], {'enabled': True, 'url': URL + 'v2/alerts', 'api-key': '0123'})
+        self.assertEqual(site['config/slack@' + site['handlers/chats.2']['options']['workspace']]['token'], 'xoxb')
+        self.assertEqual({path.stat().st_mode & 0o77 for path in self.site.rglob('*')}, {0})
+        self.assertEqual(self.run_client('check', '-strict', 'site'), (0, ''))
+
+    def test_an_unknown_key_is_reported_at_every_place(self):
+        config = json.loads(json.dumps(yaml.safe_load(LARGE)))
+        for number, mapping in enumerate(list(list_mappings(config))):
+            mapping[f'planted{number}'] = self.random.choice(['x', False, None])
+        output = self.convert(config, 3)
+        planted = [f'! am.yml:{n} {m[0]}' for n, line in enumerate(self.file.read_text().splitlines(), 1) if (m := re.search(r'planted\d+:', line))]
+        self.assertGreater(len(planted), 35)
+        self.assertEqual([line for line in planted if line not in output], [])
+        self.assertNotIn('inhibitions/rule-1', self.read_site())
+
+    def test_losses_have_their_lines_and_consequences(self):
+        output = self.convert(textwrap.dedent(f'''\
+            global: {{resolve_timeout: 1h, http_config: {{proxy_url: '{URL}'}}}}
+            templates: [/nowhere/*.tmpl]
+            route: {{receiver: a, routes: [{{receiver: cn, match: {{team: cn}}}}, {{match: {{b: c}}, mute_time_intervals: [may]}}]}}
+            mute_time_intervals: [{{name: may, time_intervals: [{{months: [may], weekdays: [monday]}}]}}]
+            receivers:
+            - {{name: cn, wechat_configs: [{{corp_id: x}}]}}
+            - name: a
+              webhook_configs: [{{url_file: /nowhere/url}}]
+              telegram_configs:
+              - {{bot_token: a, chat_id: 1, message: '{{{{ template "own" . }}}}'}}
+              - {{bot_token: b, chat_id: 2}}
+            ---
+            route: {{}}
+            '''), 3)
+        for line in ('1 resolve_timeout: .*"1h0m0s"', '1 proxy_url: .*https_proxy', '2 templates: there is no file', '4 months: .*mutes nothing',
+                     '6 wechat_configs: .*cn.* would reach nobody', '8 url_file: there is no file', '8 webhook_configs: .*other destinations',
+                     '10 message: no file defines', '11 telegram_configs: .*differs in token', '13 this document'):
+            self.assertRegex(output, '! am.yml:' + line)
+        self.assertNotIn('hours', self.read_site()['handlers/a'])
+
+    def test_an_invalid_file_is_refused_with_its_line(self):
+        in_route = [('routes: [{receiver: b}]', 'no receiver "b"'), ('group_wait: 5', 'no duration'), ('group_interval: 0s', 'zero'),
+                    ('group_by: a', 'expected a list'), ('receiver: a', 'repeated'), ('routes: [{matchers: [\'a="b\']}]', 'quote'),
+                    ('routes: [{match_re: {a: (}}]', 'missing closing'), ('routes: [{mute_time_intervals: [x]}]', 'no time interval'), ('a: *b', 'anchor')]
+        cases = [(SMALL.replace('receivers', f'  {text}\nreceivers'), f'3: .*{cause}') for text, cause in in_route]
+        cases += [('', '1: .*"route"'), (SMALL + '- name: a', '7: .*twice'), (SMALL.replace(URL, '<secret>'), '6: url'),
+                  (SMALL + '  email_configs: [{to: a@b}]', '7: .*from is missing')]
+        for text, message in cases:
+            self.assertRegex(self.convert(text, 1), 'am.yml:' + message)
+        self.assertFalse(self.site.exists())
+
+    def test_a_secret_of_kubernetes_is_read_and_only_force_replaces_a_result(self):
+        self.convert(LARGE)
+        (self.site / 'handlers/own.yaml').write_text('id: own')
+        self.assertIn('-force', self.run_client('convert', 'am.yml', 'site')[1])
+        self.convert({'kind': 'Secret', 'data': {'alertmanager.yaml': base64.b64encode(SMALL.encode()).decode()}})
+        self.assertEqual(set(self.read_site()), {'handlers/a', 'handlers/own'})
+        self.assertIn('! am.yml:12 x:', self.convert('kind: Service\n---\nkind: Secret\nstringData:\n  alertmanager.yaml: |\n'
+                                                     + textwrap.indent(SMALL + 'x: y', '    '), 3))
+        self.assertIn('own.yaml exists', self.convert(SMALL.replace(': a', ': own'), 1))
+
+
+# --- beside Alertmanager ---
+
+LABELS = {'alertname': ['Up', 'UpDown', 'Disk'], 'severity': ['critical', 'warning'], 'team': ['db', 'db/x', "o'ä"], 'path': ['C:\\', 'a, "b"', '1']}
+PATTERNS = ['.*', '.+', 'Up|Disk', 'db.*', '.*/x', r'\w+', '(?i)CRITICAL', r'C:\\', 'db|', r'db\/x']
+TEXTS = '''{{ define "line" }}{{ .Labels.host | toUpper }}: {{ .Annotations.summary }}{{ end }}
+{{ define "slack.default.text" -}}
+  {{ range .Alerts }}{{ template "line" . }}{{ end }} {{ template "__text_alert_list" .Alerts }}.
+{{- end }}
+{{ define "unused" }}never{{ end }}'''
+
+
+def make_routes(rng, names, depth):
+    """Appends the names of their receivers."""
+    routes = [{'continue': rng.random() < 0.3} for _ in range(rng.randint(2 * (depth == 0), 4 - depth) if depth < 3 else 0)]
+    for route in routes:
+        if rng.random() < 0.85:
+            route['receiver'] = f'r{len(names)}'
+            names.append(route['receiver'])
+        for label in rng.sample(list(LABELS), rng.choices([0, 1, 2], [1, 12, 4])[0]):
+            operator = rng.choice(['=', '=', '!=', '=~', '!~'])
+            value = rng.choice(PATTERNS if '~' in operator else LABELS[label] + [''])
+            if operator[0] == '=' and rng.random() < 0.4:
+                route.setdefault('match_re' if '~' in operator else 'match', {})[label] = value
+            else:
+                text = value if value.isalpha() else json.dumps(value, ensure_ascii=False)
+                route.setdefault('matchers', []).append(rng.choice(['%s%s%s', '{ %s %s %s, }']) % (label, operator, text))
+        route['routes'] = make_routes(rng, names, depth + 1)
+    return routes
+
+
+def list_route_labels(route, above):
+    """For each route of a given file, labels that are likely to reach it."""
+    pairs = [*(route.get('match') or {}).items(), *(route.get('match_re') or {}).items(),
+             *re.findall(r'(\w+)\s*=~?\s*"?([^",]*)', ','.join(route.get('matchers') or []))]
+    labels = above | {name: re.sub(r'[$^()*+]', '', str(value)).split('|')[-1] for name, value in pairs}
+    return [labels] + [one for child in route.get('routes') or [] for one in list_route_labels(child, labels)]
+
+
+def is_listening(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(('127.0.0.1', port)) == 0
+
+
+def call(url, body=None):
+    request = urllib.request.Request(url, body and json.dumps(body).encode(), {'Content-Type': 'application/json'})
+    with urllib.request.urlopen(request, timeout=60) as response:
+        return json.loads(response.read() or 'null')
+
+
+@requires('namespaces')
+class Peer(Converting):
+    def setUp(self):
+        super().setUp()
+        (self.member,) = self.enterContext(Cluster(BUILD, ('server',))).start().members
+
+    def apply(self):
+        return self.member.client('kapacitor', 'apply', '-prune', self.site)[1]
+
+    def start_alertmanager(self):
+        """With the file that was converted last. Returns the URL of its alerts."""
+        (port,) = free_ports(1)
+        server = subprocess.Popen(['prometheus-alertmanager', f'--config.file={self.file}', '--cluster.listen-address=', '--log.level=error',
+                                   f'--storage.path={self.folder}/am', f'--web.listen-address=127.0.0.1:{port}'])
+        self.addCleanup(server.wait)
+        self.addCleanup(server.kill)
+        wait_for('Alertmanager listens', lambda: is_listening(port), 60)
+        return f'http://127.0.0.1:{port}/api/v2/alerts'
+
+    def compare_routes(self, file, label_sets):
+        counts = {r['name']: sum(len(v or []) for k, v in r.items() if k not in ('name', 'wechat_configs'))
+                  for r in yaml.safe_load(file.read_text())['receivers']}
+        for labels in label_sets:
+            theirs = subprocess.run(['amtool', 'config', 'routes', 'test', f'--config.file={file}',
+                                     *(f'{name}={json.dumps(value, ensure_ascii=False)}' for name, value in labels.items())],
+                                    capture_output=True, text=True, check=True, timeout=60).stdout.strip().split(',')
+            query = urllib.parse.urlencode([('label', f'{"tag." * (name != "alertname")}{name}={value}') for name, value in labels.items()])
+            ours = [re.sub(r'\.\d+$', '', r['handler']) for r in self.member.get('/alerts/route/alertmanager?' + query)['receivers'] if r['notified']]
+            self.assertCountEqual(ours, [re.sub(r'[^\w.-]', '_', name) for name in theirs for _ in range(counts[name])], (labels, file.read_text()))
+
+    def test_routes_select_the_receivers_that_amtool_names(self):
+        rng = self.random
+        self.convert(LARGE)
+        self.apply()
+        self.assertIn('0 added, 0 changed, 0 removed', self.apply())
+        for _ in range(200 if SOAK else 3):
+            names = ['r0']
+            route = {'receiver': 'r0', 'routes': make_routes(rng, names, 0)}
+            self.convert({'route': route, 'receivers': [{'name': name, 'webhook_configs': [{'url': URL}] * rng.choice([0, 1, 1, 1, 2])} for name in names]})
+            self.apply()
+            self.compare_routes(self.file, [{name: rng.choice(values) for name, values in LABELS.items() if rng.random() < 0.8} | {'a': 'b'}
+                                            for _ in range(6)])
+        for file in sorted(pathlib.Path(os.environ.get('CONFIGURATIONS', self.folder)).glob('*/alertmanager.yml')):
+            with self.subTest(file):
+                self.assertIn(self.run_client('convert', '-force', file, 'site')[0], (0, 3))
+                self.member.client('kapacitor', 'check', self.site)
+                self.apply()
+                sets = list_route_labels(yaml.safe_load(file.read_text())['route'], {'a': 'b'})
+                self.compare_routes(file, sets + [rng.choice(sets) | labels for labels in sets[1:]])
+
+    def test_the_same_alerts_are_inhibited(self):
+        """The first three rules are those of kube-prometheus. Each random set has a namespace of its own, and one has none."""
+        rules = [('severity = critical', 'severity =~ warning|info', ['alertname']), ('severity = warning', 'severity = info', ['alertname']),
+                 ('alertname = InfoInhibitor', 'severity = info', []), ('alertname = Down', 'severity != info, alertname =~ Down|Slow', ['host'])]
+        self.convert({'route': {'receiver': 'a'}, 'receivers': [{'name': 'a'}], 'inhibit_rules': [
+            {'source_matchers': [source], 'target_matchers': [target], 'equal': ['namespace', *equal]} for source, target, equal in rules]})
+        both = self.start_alertmanager(), self.member.url + '/api/v2/alerts'
+        choices = {'alertname': ['Disk', 'InfoInhibitor', 'Down', 'Slow'], 'severity': ['critical', 'warning', 'info', ''], 'host': ['a', '']}
+        sets = {(('namespace', str(n or '')), *((name, self.random.choice(values)) for name, values in choices.items()))
+                for n in range(1000 if SOAK else 40) for _ in range(self.random.randint(2, 7))}
+        alerts = [{'labels': {name: value for name, value in one if value}, 'startsAt': '2020-01-01T00:00:00Z', 'endsAt': '2100-01-01T00:00:00Z'}
+                  for one in sorted(sets)]
+        self.random.shuffle(alerts)
+
+        def compare(count):
+            theirs, ours = ({a['fingerprint']: a for a in call(url)} for url in both)
+            states = [{key: a['status']['state'] for key, a in listed.items()} for listed in (theirs, ours)]
+            return len(ours) == count and states[0] == states[1] and ours
+
+        half = len(alerts) // 2
+        for url in both:
+            call(url, alerts[:half])
+        self.apply()
+        for posts, count in (alerts[half:], len(alerts)), ([a | {'endsAt': '2020-01-02T00:00:00Z'} for a in alerts[::3]], len(alerts) - len(alerts[::3])):
+            for url in both:
+                call(url, posts)
+            ours = wait_for('the states are equal', lambda: compare(count), 120)
+            inhibited = [a for a in ours.values() if a['status']['state'] == 'suppressed']
+            print(f'{len(inhibited)} of {count} are inhibited')
+            self.assertTrue(inhibited)
+            for alert in inhibited:
+                self.assertEqual(ours[alert['status']['inhibitedBy'][0]]['labels'].get('namespace'), alert['labels'].get('namespace'))
+            self.assertEqual(len(call(both[1] + '?inhibited=false')), count - len(inhibited))
+
+    async def handle_DATA(self, server, session, envelope):
+        self.mails.append((envelope.rcpt_tos, email.message_from_bytes(envelope.content, policy=email.policy.default)))
+        return '250 OK'
+
+    def test_destinations_get_the_same_texts_and_credentials(self):
+        requests, self.mails, (port,) = {}, [], free_ports(1)
+
+        def receive(request):
+            requests[request.path, request.headers['User-Agent'].startswith('Alertmanager')] = request
+            return 200, b'ok'
+        endpoint, mail = Endpoint(receive), Controller(self, '127.0.0.1', port, server_hostname='mail', ready_timeout=30)
+        self.addCleanup(endpoint.close)
+        mail.start()
+        self.addCleanup(mail.stop)
+        (self.folder / 'texts.tmpl').write_text(TEXTS)
+        (self.folder / 'password').write_text('secret\n')
+        slack = {'api_url': urllib.parse.urljoin(endpoint.url, '/slack'), 'channel': '#{{ .CommonLabels.team }}', 'icon_url': URL,
+                 'title': '{{ template "slack.default.title" . }}!', 'title_link': URL + '{{ .Status }}', 'pretext': '*{{ .Receiver }}*',
+                 'color': '{{ if .Alerts.Firing }}#ff0000{{ end }}', 'footer': 'f', 'fallback': '{{ len .Alerts }}', 'short_fields': True,
+                 'fields': [{'title': 'First', 'value': '{{ template "line" index .Alerts 0 }}'}, {'title': 'a', 'value': 'b', 'short': False}],
+                 'actions': [{'type': 'button', 'text': 'Runbook', 'url': '{{ .CommonAnnotations.runbook }}', 'style': 'danger'}]}
+        hook = {'url': urllib.parse.urljoin(endpoint.url, '/hook'), 'http_config': {'basic_auth': {'username': 'ann', 'password_file': 'password'}}}
+        letter = {'to': '{{ .CommonLabels.team }}@example.org, b@example.org', 'from': 'a@example.org', 'smarthost': f'127.0.0.1:{port}',
+                  'headers': {'Subject': '{{ template "__subject" . }}'}, 'html': '<b>{{ .CommonAnnotations.summary }}</b>', 'require_tls': False}
+        self.convert(json.dumps({'templates': ['*.tmpl'], 'route': {'receiver': 'a', 'group_by': ['team'], 'group_wait': '0s'},
+                                 'receivers': [{'name': 'a', 'slack_configs': [slack], 'webhook_configs': [hook], 'email_configs': [letter]}]}))
+        self.assertNotIn('never', self.read_site()['handlers/a']['text'])
+        self.apply()
+        for url in self.start_alertmanager(), self.member.url + '/api/v2/alerts':
+            call(url, [{'labels': {'alertname': 'Disk', 'team': 'db', 'host': 'a'}, 'annotations': {'summary': 'is "full"', 'runbook': URL + '?a=b'}}])
+        wait_for('all is sent', lambda: len(requests) == 4 and len(self.mails) >= 2, 60)
+        theirs, ours = (json.loads(requests['/slack', is_peer].body) for is_peer in (True, False))
+        for key in 'channel', 'icon_url', 'title', 'title_link', 'text', 'pretext', 'color', 'footer', 'fallback', 'fields', 'actions':
+            self.assertEqual((ours | ours['attachments'][0])[key], (theirs | theirs['attachments'][0])[key], key)
+        self.assertEqual(*(requests['/hook', is_peer].headers['Authorization'] for is_peer in (True, False)))
+        for recipients, message in self.mails:
+            self.assertEqual((recipients, message['Subject']), (['db@example.org', 'b@example.org'], '[FIRING:1] db (Disk a)'))
+            self.assertIn('<b>is &#34;full&#34;</b>', message.get_body(('html',)).get_content())
+        self.member.post('/config/smtp/', {'set': {'require-tls': True}})
+        self.assertIn('require-tls is set', self.member.post('/service-tests/smtp', {'to': ['a@example.org']})['message'])
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1])

@@ -1,0 +1,19 @@
+/* Inhibitions and their matchers: any bytes give an error, or a stored form that is read back unchanged. */
+#include "base/mem.h"
+#include "config/definitions/inhibitions.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct kap_error err;
+    json_t *stored, *back;
+    if (kap_inhibition_read_file(KAP_STR("x"), kap_strn((const char *)data, size), &stored, &err) != KAP_OK)
+        return 0;
+    KAP_AUTO_FREE char *text = json_dumps(stored, JSON_COMPACT);
+    if (kap_inhibition_read_file(KAP_STR("x"), kap_str(text), &back, &err) != KAP_OK || !json_equal(stored, back))
+        abort();
+    json_decref(stored);
+    json_decref(back);
+    return 0;
+}
