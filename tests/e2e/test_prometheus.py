@@ -111,11 +111,13 @@ class Site(unittest.TestCase):
 
 class Queries(Site):
     def check_errors(self):
-        for task, script, error in (('syntax', make_script('Syntax', 'fault >'), 'HTTP status 4'),
-                                    ('limit', make_script('Limit', FAULT, '.limit(1)'), 'exceeded limit of 1 with 2 alerts'),
-                                    ('same', make_script('Same', FAULT, ".label('host', 'x')"), 'the same alert: Same{host="x"'),
-                                    ('large', make_script('Large', 'wide'), 'larger than max-response-size')):
+        cases = (('syntax', make_script('Syntax', 'fault >'), 'HTTP status 4'),
+                 ('limit', make_script('Limit', FAULT, '.limit(1)'), 'exceeded limit of 1 with 2 alerts'),
+                 ('same', make_script('Same', FAULT, ".label('host', 'x')"), 'the same alert: Same{host="x"'),
+                 ('large', make_script('Large', 'wide'), 'larger than max-response-size'))
+        for task, script, _ in cases:
             self.define(task, script)
+        for task, _, error in cases:
             wait_for(f'the error of {task}', lambda t=task, e=error: e in get_rule(self.first, t).get('lastError', ''))
             self.assertEqual([get_rule(self.first, task)[key] for key in ('health', 'alerts')], ['err', []])
         with self.assertRaisesRegex(Failed, r'no enabled \[\[prometheus\]\] section with the name other'):

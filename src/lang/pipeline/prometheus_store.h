@@ -8,6 +8,8 @@
 
 #define KAP_PROMETHEUS_INTERVAL_NS KAP_MINUTE
 #define KAP_PROMETHEUS_NAME "prometheus" /* of a series without the label __name__ */
+/* A rule decides at the end of each response, also of an empty one. In recordings an empty batch of this name stands for that end. */
+#define KAP_PROMETHEUS_END "end of response"
 
 struct kap_prometheus_store {
     bool enabled, insecure_skip_verify;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "base/data/line.h"
+#include "lang/pipeline/prometheus_store.h"
 #include "stream/runtime/run.h"
 #include "stream/runtime/util.h"
 
@@ -314,7 +315,10 @@ void kap_rig_batch(struct kap_rig *rig, const char *node, const struct kap_batch
 
 void kap_rig_block(struct kap_rig *rig, const char *node, const struct kap_block *b)
 {
-    kap_shard_block(rig->shard, kap_rig_node(rig, node), b);
+    if (b->n == 0 && kap_str_is(kap_sym_str(b->name), KAP_PROMETHEUS_END))
+        kap_rig_answered(rig, node, b->time_ns);
+    else
+        kap_shard_block(rig->shard, kap_rig_node(rig, node), b);
 }
 
 static int sym_order(const void *a, const void *b)

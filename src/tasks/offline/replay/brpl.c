@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/data/json_split.h"
+#include "lang/pipeline/prometheus_store.h"
 #include "tasks/offline/replay/zip.h"
 
 #include <jansson.h>
@@ -305,7 +306,7 @@ static enum kap_status take_document(void *ctx, struct kap_str text, struct kap_
     if (st != KAP_OK)
         return st;
     q->records++;
-    if (b->n == 0) { /* nothing of it is known but its tags */
+    if (b->n == 0 && !kap_str_is(kap_sym_str(b->name), KAP_PROMETHEUS_END)) { /* nothing of it is known but its tags */
         kap_block_free(b);
         return KAP_OK;
     }

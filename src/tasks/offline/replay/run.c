@@ -295,7 +295,7 @@ static void shift_points(struct run *r, struct kap_block *b)
         b->points[i].time_ns += r->shift_ns;
 }
 
-/* All batches of a response of queryProm have one time, and one without a name follows them. */
+/* All batches of a response of queryProm keep one time, and so does its end. */
 static enum kap_status feed_prometheus(struct run *r, const char *node, struct kap_block *b, struct kap_error *err)
 {
     const int64_t data_ns = b->time_ns;
@@ -305,10 +305,7 @@ static enum kap_status feed_prometheus(struct run *r, const char *node, struct k
         b->time_ns += r->shift_ns;
     }
     KAP_TRY(come_to(r, data_ns, b->time_ns, err));
-    if (b->name->n)
-        kap_rig_block(r->rig, node, b);
-    else
-        kap_rig_answered(r->rig, node, b->time_ns);
+    kap_rig_block(r->rig, node, b);
     return kap_rig_settle(r->rig, err);
 }
 

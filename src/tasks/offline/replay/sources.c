@@ -203,8 +203,7 @@ static enum kap_status ask_tick(struct kap_job *job, const struct ticks *t, stru
     KAP_TRY(kap_batch_source_ask(k->source, job->owner->opt.influxdb, h.tick_ns, &request, hand_on, &h, err));
     if (!kap_batch_source_get_prometheus(k->source))
         return KAP_OK;
-    /* A rule decides at the end of each response, also of an empty one. A batch without a name stands for that end. */
-    return hand_on(&h, kap_block_new(kap_sym_empty, kap_tags_empty, false), err);
+    return hand_on(&h, kap_block_new(kap_sym_c(KAP_PROMETHEUS_END), kap_tags_empty, false), err);
 }
 
 static enum kap_status run_ticks(struct kap_job *job, struct ticks *t, bool by_time, const struct kap_batch_sink *sink,
