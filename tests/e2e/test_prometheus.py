@@ -156,7 +156,7 @@ class Queries(Site):
         self.check_errors()
         self.check_past()
         self.set_faults(a=0)
-        self.expect('a OK')
+        self.expect('a OK', 'b WARNING', 'x WARNING')  # With one series the rules Limit and Same work.
 
     def test_prometheus_serves_tasks_backtests_and_recordings(self):
         self.check_store(Prometheus)

@@ -217,11 +217,11 @@ static void write_entries(struct kap_json *j, const char *key, struct kap_rule_e
 }
 
 /* `running` NULL: the alert table has the alerts. */
-static void write_state(const struct rules *r, const struct kap_node *running, struct kap_json *j)
+static void write_state(const struct rules *r, bool is_node, const struct kap_node *running, struct kap_json *j)
 {
     struct list *open = running ? NULL : kap_map_get(r->alerts, r->task->id);
     struct instances all = { j, .has_firing = open != NULL };
-    int64_t evaluated_ns = kap_clock_wall(r->api->clock);
+    int64_t evaluated_ns = is_node ? 0 : kap_clock_wall(r->api->clock);
     kap_json_key(j, "alerts");
     if (open && open->j.depth)
         kap_json_array_end(&open->j);
@@ -259,7 +259,7 @@ static void write_rule(const struct rules *r, const struct kap_graph_node *node,
     write_seconds(j, "keepFiringFor", c->keep_firing_ns);
     write_entries(j, "labels", c->labels);
     write_entries(j, "annotations", c->annotations);
-    write_state(r, running, j);
+    write_state(r, node != NULL, running, j);
     kap_json_object_end(j);
 }
 
