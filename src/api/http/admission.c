@@ -8,7 +8,8 @@
 
 #include <assert.h>
 
-#define QUEUED_NS (2500 * KAP_MS) /* The rest of a write's 4 s is for its processing. */
+#define QUEUED_NS (2500 * KAP_MS)      /* The rest of a write's 4 s is for its processing. */
+#define LEAST_QUEUED_NS (500 * KAP_MS) /* after the listen queue, as a pause of the process is no overload */
 #define PASS_NS (50 * KAP_MS)
 #define SLOW_NS KAP_S
 /* A client that closes its connection while it waits for so long has given up, and will repeat its write. */
@@ -91,6 +92,7 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     struct kap_write_queue *q = get_queue(a, kap_request_find_database(rq));
+    const int64_t delay_ns = rq->connection ? kap_connection_take_accept_delay(rq->connection) : 0;
     q->tickets++;
     rq->ticket = (struct kap_write_ticket){ .stage = KAP_TICKET_READING, .queue = q };
     const bool is_busy = KAP_MAX(a->readers, a->former_readers) >= READERS || now_ns - a->pass_began_ns > PASS_NS;
@@ -98,7 +100,10 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
         kap_request_stopping(rq))
         return;
     rq->ticket.stage = KAP_TICKET_QUEUED;
-    rq->ticket.since_ns = now_ns;
+    /* The client's time limit has run meanwhile. It would miss a late 204, and its repetition would count again. */
+    const int64_t waited_ns = KAP_MIN(delay_ns, QUEUED_NS - LEAST_QUEUED_NS);
+    rq->start_mono -= waited_ns;
+    rq->ticket.since_ns = now_ns - waited_ns;
     TAILQ_INSERT_TAIL(&q->queued, rq, ticket.link);
     kap_connection_is(rq->connection, KAP_CONNECTION_BUSY, rq);
     kap_request_suspend(rq);
@@ -155,7 +160,7 @@ static void resume_write(struct kap_request *rq)
 }
 
 /* Each queue with room gets at least one place in a pass, so that long bodies do not shut out short ones. It gets no more while
- * connections wait in the listen queue, where nothing limits their time. */
+ * connections wait in the listen queue, where they cannot be refused. */
 static void serve_queue(struct kap_admission *a, struct kap_write_queue *q)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);

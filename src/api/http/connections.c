@@ -7,6 +7,8 @@
 #include "base/thread.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -23,6 +25,7 @@
 struct kap_connection {
     struct kap_connections *watch;
     int fd;
+    int64_t unaccepted_ns;    /* see kap_connection_take_accept_delay() */
     _Atomic int64_t since_ns; /* in this stage, or of the last piece */
     _Atomic enum kap_connection_stage stage;
     struct kap_request *rq; /* the rest is guarded by the lock */
@@ -214,11 +217,27 @@ static void index_fd(struct kap_connections *w, struct kap_connection *c)
     w->by_fd[c->fd] = c;
 }
 
+/* Nothing was read yet, so the latest data arrived while the connection was in the listen queue. */
+static int64_t read_accept_delay(int fd)
+{
+    struct tcp_info info = { 0 };
+    socklen_t size = sizeof info;
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_last_data_recv * KAP_MS : 0;
+}
+
+int64_t kap_connection_take_accept_delay(struct kap_connection *c)
+{
+    const int64_t delay_ns = c->unaccepted_ns;
+    c->unaccepted_ns = 0;
+    return delay_ns;
+}
+
 struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
 {
     struct kap_connection *c = KAP_NEW(struct kap_connection);
     c->watch = w;
     c->fd = fd;
+    c->unaccepted_ns = read_accept_delay(fd);
     c->since_ns = now_ns();
     kap_lock(&w->lock);
     index_fd(w, c);

@@ -46,6 +46,8 @@ struct kap_connection *kap_connection_open(struct kap_connections *w, int fd);
 void kap_connection_close(struct kap_connection *c);
 bool kap_connection_is_hung_up(const struct kap_connection *c);       /* the peer sends nothing more */
 int64_t kap_connection_get_stage_age(const struct kap_connection *c); /* in nanoseconds */
+/* How long it has waited in the listen queue; 0 after the first call. On the connection's thread. */
+int64_t kap_connection_take_accept_delay(struct kap_connection *c);
 /* Sends these bytes (NULL: nothing) and closes, before the library can answer. */
 void kap_connection_refuse(struct kap_connection *c, const char *bytes);
 /* Also for every piece that arrives. `rq`: whose stream is abandoned when its peer hangs up; borrowed until the stage
