@@ -372,7 +372,9 @@ void kap_rig_barrier(struct kap_rig *rig, const char *node, const struct kap_bar
 
 void kap_rig_answered(struct kap_rig *rig, const char *node, int64_t time_ns)
 {
-    kap_shard_answered(rig->shard, kap_rig_node(rig, node), time_ns);
+    struct kap_node *query = kap_rig_node(rig, node);
+    if (query)
+        kap_shard_answered(rig->shard, query, time_ns);
 }
 
 void kap_rig_progress(struct kap_rig *rig, const char *node, int64_t time_ns)
