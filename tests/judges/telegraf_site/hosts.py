@@ -1,7 +1,10 @@
 """Thousands of hosts on one thread. Each writes as Telegraf 1.40 does with the URLs of all members in one output."""
 import asyncio
 import collections
+import contextlib
 import itertools
+import os
+import socket
 import threading
 import time
 from dataclasses import dataclass, field
@@ -35,6 +38,18 @@ class Connection(asyncio.Protocol):
         if self.result and not self.result.done():
             self.result.set_result(result)
 
+    def give_up(self) -> None:
+        """All hosts share a loop, which may lag. A real host has read a response that has arrived, and else hangs up at once."""
+        if self.result.done():
+            return
+        with contextlib.suppress(OSError):
+            own = self.transport.get_extra_info('socket')
+            with contextlib.suppress(BlockingIOError):
+                if data := os.read(own.fileno(), 4096):
+                    return self.data_received(data)
+            own.shutdown(socket.SHUT_RDWR)
+        self.set_result('timeout')
+
     def data_received(self, data: bytes) -> None:
         self.set_result(data[9:12].decode())
 
@@ -56,7 +71,6 @@ class Host:
 
     async def post_body(self, member: Member, body: bytes) -> str:
         loop = asyncio.get_running_loop()
-        deadline = loop.time() + TIMEOUT
         if member is not self.member or self.connection.transport.is_closing():
             try:
                 _, connection = await asyncio.wait_for(loop.create_connection(Connection, member.address, 9092), TIMEOUT)
@@ -68,7 +82,7 @@ class Host:
         if self.connection.transport.is_closing():
             return 'closed'
         self.connection.result = loop.create_future()
-        timer = loop.call_at(deadline, self.connection.set_result, 'timeout')
+        timer = loop.call_later(TIMEOUT, self.connection.give_up)
         self.connection.transport.write(HEAD % (member.address.encode(), body))
         result = await self.connection.result
         timer.cancel()
