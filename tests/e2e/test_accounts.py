@@ -15,7 +15,8 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, free_ports, wait_for  # noqa: E402
+from browser import Browser  # noqa: E402
+from cluster import ROOT, Cluster, free_ports, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SECRET, PROXY = '0123456789abcdef0123', '127.0.0.2'
@@ -27,7 +28,7 @@ events {}
 http {
     access_log off;
     client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
-    map $cookie__oauth2_proxy $known_groups { pat platform; ann+ops staff,dev; sam sre; }
+    map $cookie__oauth2_proxy $known_groups { pat platform; ann+ops staff,dev; sam sre; kim support; }
     server {
         listen 127.0.0.1:%(port)d;
         proxy_bind %(address)s;
@@ -177,6 +178,43 @@ class Accounts(unittest.TestCase):
         self.assertEqual([r[3] for r in self.read_audit('user=ann%2Bops@example.org')], ['created', 'deleted'])
         self.assertEqual(self.browse('pat', 'DELETE', '/oncall/schedules/ops', None, {'Origin': 'http://other.example'})[0], 403)
         self.assertEqual(self.browse('pat', 'DELETE', '/oncall/schedules/ops', None, {'Origin': f'http://127.0.0.1:{self.port}'})[0], 204)
+
+    @soak_only
+    def test_the_page_of_an_account(self):
+        b = Browser()
+        self.addCleanup(b.end)
+        url = f'http://127.0.0.1:{self.port}'
+        b.screen(1440, 900, False)
+        b.devtools('Network.setCookie', {'name': '_oauth2_proxy', 'value': 'kim', 'url': url})
+        b.open(url + '/silences')
+        b.click('a[href="/account"]')
+        b.sees('kim@example.org', 'Permissions: respond_api. Signed in by single sign-on')
+        self.assertNotRegex(b.text(), 'Sign out|password')
+        b.select('[name=permission]', 'read_api')
+        b.click('[name=name]')
+        b.type('laptop\n')
+        b.sees('shown only now', 'Revoke laptop')
+        token = bearer(re.search(r'kap_\w+', b.text())[0])
+        self.assertEqual(request(self.a.http, 'GET', '/me', None, token)[1]['rights'], ['read_api'])
+        self.assertEqual((b.axe(), 'kap_' in b.eval('JSON.stringify(localStorage)')), ([], False))
+        b.click('[aria-label=Tokens] li button')
+        b.click('dialog .main')
+        wait_for('it is revoked', lambda: request(self.a.http, 'GET', '/me', None, token)[0] == 401)
+
+        # The proxy's user has no permission, and signs in as a stored user.
+        self.add_user('lee', 'read_api')
+        b.devtools('Network.setCookie', {'name': '_oauth2_proxy', 'value': 'guest', 'url': url})
+        b.open(url + '/account')
+        b.sees('guest@example.org has no')
+        for field, text in (('username', 'lee'), ('current-password', 'pw\n')):
+            b.click(f'[autocomplete={field}]')
+            b.type(text)
+        b.sees('Permissions: read_api.')
+        for field, text in (('current', 'pw'), ('password', 'new'), ('again', 'new\n')):
+            b.click(f'[name={field}]')
+            b.type(text)
+        b.sees('Your password is changed')
+        self.assertEqual(request(self.a.http, 'GET', '/me', None, basic('lee', 'new'))[0], 200)
 
     def test_headers_of_other_clients_have_no_effect(self):
         """One member runs the task, so the other one forwards the requests for it."""

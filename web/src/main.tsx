@@ -95,7 +95,8 @@ function Bar({ wide }: { wide: boolean }) {
         <span>
           {gone ? 'No answer from' : who ? 'Live from' : 'Asking'} <a href="/cluster">{name}</a>
         </span>
-        {who?.['signed-in'] && (
+        {wide && who?.['signed-in'] && <a href="/account">Account</a>}
+        {who?.['signed-in'] && who.login !== 'proxy' && (
           <button type="button" class="text" onClick={signOut}>
             Sign out
           </button>
@@ -123,6 +124,11 @@ function Tabs() {
             </a>
           ))}
           {me.value?.['signed-in'] && (
+            <a href="/account" onClick={() => open.set('')}>
+              Account
+            </a>
+          )}
+          {me.value?.['signed-in'] && me.value.login !== 'proxy' && (
             <button type="button" onClick={signOut}>
               Sign out {me.value.name}
             </button>
@@ -252,6 +258,7 @@ function Screen({ wide }: { wide: boolean }) {
   if (first === 'silences') return second === 'new' && mayRespond() ? <NewSilence /> : <Silences />
   if (first === 'deliveries') return <Deliveries />
   if (first === 'timeline') return <Timeline />
+  if (first === 'account') return <screens.Account />
   if (first === 'cluster') return <Cluster />
   if (first === 'oncall') return <OnCall />
   return <Tasks /> // and all other addresses

@@ -1,4 +1,5 @@
 /* The screens that are not needed for the first view: one script of their own, loaded behind it. */
+export { Account } from '../account/account'
 export { Disagreement } from '../disagree'
 export { OnCall } from '../oncall/oncall'
 export { Cluster } from './cluster'
