@@ -645,6 +645,7 @@ paths:
                 type: object
                 required: [versions]
                 properties:
+                  file: {type: string, description: 'The file that defines the task, if there is one: tasks/cpu.tick.'}
                   versions:
                     type: array
                     items: {$ref: '#/components/schemas/Version'}
@@ -3940,7 +3941,7 @@ components:
         type: array
         items:
           type: string
-          enum: [link, id, type, template-id, dbrps, script, vars, dot, status, executing, error, stats, cost, activity, created,
+          enum: [link, id, type, template-id, dbrps, script, vars, dot, status, executing, error, stats, cost, activity, file, created,
             modified, last-enabled]
     templateFields:
       name: fields
@@ -4122,6 +4123,7 @@ components:
         if-version:
           type: integer
           description: 'PATCH only: the version that the change is based on. If there is a newer one, nothing changes.'
+        file: {type: string, description: 'The file that defines the task, as `apply` and the load directory set it. An empty string removes the note.'}
         restore-version:
           type: integer
           description: 'PATCH only: the script, vars, dbrps and type of this version are used again, as a new version.'

@@ -3,8 +3,11 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "commands.h"
+#include "config/definitions/silence_files.h"
 #include "findings.h"
 #include "rules.h"
+#include "secrets.h"
+#include "tasks/files.h"
 
 #include <stdio.h>
 
@@ -90,7 +93,7 @@ static json_t *body_of(const struct definition *d)
 }
 
 static enum kap_status put(struct kap_client *c, const struct definition *d, const struct definition *had,
-                           struct kap_error *err)
+                           const char *file, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf one = { 0 };
     KAP_AUTO_BUF struct kap_buf all = { 0 };
@@ -100,11 +103,13 @@ static enum kap_status put(struct kap_client *c, const struct definition *d, con
     /* it takes up its new definition, what did not change in it keeps its state */
     if (had && d->kind == DEFINITION_TASK)
         json_object_set_new(body, "reload", json_true());
+    if (file)
+        json_object_set_new(body, "file", json_string(file));
     if (given.note && d->kind <= DEFINITION_TASK)
         json_object_set_new(body, "note", json_string(given.note));
     if (d->kind == DEFINITION_INHIBITION)
         st = kap_client_json(c, "PUT", one.p, body, NULL, err);
-    else if (!had)
+    else if (!had || d->kind == DEFINITION_SILENCE)
         st = kap_client_json(c, "POST", all.p, body, NULL, err);
     else
         st = kap_client_json(c, d->kind == DEFINITION_HANDLER ? "PUT" : "PATCH", one.p, body, NULL, err);
@@ -120,6 +125,37 @@ static enum kap_status drop(struct kap_client *c, const struct definition *d, st
     return kap_client_call(c, "DELETE", one.p, NULL, NULL, err);
 }
 
+/* ---- the files of tasks, which the console names ---- */
+
+/* Older servers refuse the field only if they have a task. They are known by their /me, which has no "login". */
+static json_t *fetch_task_files(struct kap_client *c)
+{
+    json_t *me = NULL, *list, *task;
+    struct kap_error err;
+    size_t i;
+    const bool has_files = kap_client_json(c, "GET", "/me", NULL, &me, &err) == KAP_OK && json_object_get(me, "login");
+    json_decref(me);
+    if (!has_files || kap_command_list(c, "/tasks", "tasks", NULL, 0, "&fields=file", &list, &err) != KAP_OK)
+        return NULL;
+    json_t *files = json_object();
+    json_array_foreach(list, i, task)
+        json_object_set(files, kap_json_get_cstr(task, "id"), json_object_get(task, "file"));
+    json_decref(list);
+    return files;
+}
+
+/* For a task that equals its file, such as after an export. It keeps running. */
+static void store_task_file(struct kap_client *c, const struct definition *d, const char *file)
+{
+    KAP_AUTO_BUF struct kap_buf one = { 0 }, all = { 0 };
+    struct kap_error err;
+    json_t *body = json_pack("{s:s}", "file", file);
+    paths(d, &one, &all);
+    if (kap_client_json(c, "PATCH", one.p, body, NULL, &err) != KAP_OK)
+        fprintf(stderr, "%s: warning: the task is not marked as coming from this file: %s\n", d->path, err.msg);
+    json_decref(body);
+}
+
 /* ---- apply ---- */
 
 static void apply_one(struct kap_client *c, const struct definition *d, const struct definition *had,
@@ -127,14 +163,40 @@ static void apply_one(struct kap_client *c, const struct definition *d, const st
 {
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf why = { 0 };
-    if (d->error)
+    KAP_AUTO_FREE char *file = r->files && d->kind == DEFINITION_TASK ? kap_task_file_shorten_path(d->path) : NULL;
+    if (d->error) {
         report_broken(r, d, d->error);
-    else if (had && definition_is_same(d, had, "      ", &why))
+    } else if (had && secrets_compare_definitions(d, had, "      ", &why)) {
         r->unchanged++;
-    else if (!given.plan && put(c, d, had, &err) != KAP_OK)
+        if (file && !kap_str_is(kap_json_get_str(r->files, d->id), file))
+            store_task_file(c, d, file);
+    } else if (!given.plan && put(c, d, had, file, &err) != KAP_OK) {
         report_broken(r, d, err.msg);
-    else
+    } else {
         report(r, had ? APPLY_CHANGED : APPLY_ADDED, d, why.n ? why.p : "");
+    }
+}
+
+/* They come before the tasks and handlers that they are for. The server's silences are added to `had` only if the folder exists. */
+static void apply_silences(struct kap_client *c, const struct definitions *wanted, struct definitions *had,
+                           struct apply_run *r)
+{
+    struct kap_error err;
+    if (wanted->has_folder[DEFINITION_SILENCE] && definitions_add_silences(c, had, &err) != KAP_OK)
+        apply_failed(r, "silence", "*", NULL, err.msg);
+    for (size_t i = 0; i < wanted->n; i++) {
+        const struct definition *d = &wanted->v[i], *old = definitions_find(had, d->kind, d->id);
+        if (d->kind != DEFINITION_SILENCE)
+            continue;
+        if (!kap_silence_file_has_expired(d->body))
+            apply_one(c, d, old, r);
+        else if (!old)
+            r->unchanged++;
+        else if (!given.plan && drop(c, d, &err) != KAP_OK)
+            report_failure(r, d, err.msg);
+        else
+            report(r, APPLY_REMOVED, d, "      it has expired\n");
+    }
 }
 
 static bool has_failed(const struct apply_run *r, const struct definition *d)
@@ -272,6 +334,7 @@ static int finish(struct apply_run *r)
     json_decref(r->changes);
     json_decref(r->errors);
     json_decref(r->warnings);
+    json_decref(r->files);
     json_decref(r->sections);
     return r->failed > 0 ? KAP_EXIT_FAILED : code;
 }
@@ -314,10 +377,13 @@ static int apply(struct kap_client *c, const struct kap_command *self, char **ar
                            .changes = json_array(),
                            .errors = json_array(),
                            .warnings = json_array(),
+                           .files = given.plan ? NULL : fetch_task_files(c),
                            .sections = json_array() };
+    secrets_resolve_all(&wanted);
     apply_access(c, dir, &r); /* tasks may need the configuration */
     check_layout(dir, &wanted, &r);
     validate(c, &wanted, &r);
+    apply_silences(c, &wanted, &had, &r);
     for (size_t i = 0; i < wanted.n; i++) /* A new handler is sent the open alerts that are not inhibited. */
         if (wanted.v[i].kind == DEFINITION_INHIBITION)
             apply_one(c, &wanted.v[i], definitions_find(&had, DEFINITION_INHIBITION, wanted.v[i].id), &r);
@@ -342,8 +408,7 @@ static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_BOOL, "plan", &given.plan, "Show what would change and change nothing." },
     { KAP_FLAG_STRING, "note", &given.note, "The reason for the changes; `kapacitor versions` shows it." },
     { KAP_FLAG_BOOL, "prune", &given.prune,
-      "Remove the tasks, templates, handlers, inhibitions, people and schedules that their folder lacks, if it "
-      "exists." },
+      "Remove the definitions that their folder lacks, if it exists. Users and the configuration stay." },
     { KAP_FLAG_BOOL, "secrets", &given.secrets,
       "Also write passwords and other secrets that are set already: they cannot be compared." },
     KAP_JSON_FLAG,

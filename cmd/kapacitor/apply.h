@@ -12,6 +12,7 @@ struct apply_run {
     size_t n[APPLY_CHANGES], unchanged, failed;
     struct kap_buf out;                  /* the report as text */
     json_t *changes, *errors, *warnings; /* and as JSON */
+    json_t *files;                       /* the "file" of the server's tasks, by ID; NULL: the server stores none */
     json_t *sections;                    /* of the configuration that change */
 };
 

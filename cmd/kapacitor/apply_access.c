@@ -6,6 +6,7 @@
 #include "base/yaml.h"
 #include "client/program.h"
 #include "config/config.h"
+#include "config/definitions/references.h"
 #include "config/definitions/users.h"
 #include "oncall/read.h"
 #include "server/registry.h"
@@ -13,8 +14,8 @@
 #include <dirent.h>
 
 struct file {
-    char *path, *id; /* the name without the extension */
-    json_t *body;
+    char *path, *id;        /* the name without the extension */
+    json_t *body, *written; /* with its secrets, and with the references to them */
 };
 
 /* A kind of files: how one is compared with what the server has, and applied. */
@@ -50,10 +51,15 @@ static bool is_same(const json_t *a, const json_t *b, bool is_set)
 }
 
 /* True: they differ, and a line of the report says how. */
-static bool differs(const char *key, const json_t *wanted, const json_t *had, struct kap_buf *why)
+static bool differs(const json_t *written, const char *key, const json_t *wanted, const json_t *had,
+                    struct kap_buf *why)
 {
     if (is_same(wanted, had, json_is_array(wanted)))
         return false;
+    if (kap_has_references(json_object_get(written, key))) {
+        kap_buf_addf(why, "      %s: (secret)\n", key);
+        return true;
+    }
     kap_buf_addf(why, "      %s: ", key);
     write_value(had, why);
     kap_buf_adds(why, " -> ");
@@ -77,12 +83,12 @@ static bool is_redacted(const json_t *element, const char *key)
 }
 
 /* The options that have to be set. Of secrets the server says only whether they are set. */
-static json_t *missing_options(const json_t *wanted, const json_t *element, bool secrets, struct kap_buf *why)
+static json_t *missing_options(const struct file *f, const json_t *element, bool secrets, struct kap_buf *why)
 {
     const char *key;
     json_t *v, *set = json_object();
     const json_t *had = json_object_get(element, "options");
-    json_object_foreach((json_t *)(uintptr_t)wanted, key, v)
+    json_object_foreach(f->body, key, v)
     {
         const json_t *now = json_object_get(had, key);
         const bool is_secret = is_redacted(element, key);
@@ -90,7 +96,7 @@ static json_t *missing_options(const json_t *wanted, const json_t *element, bool
             continue;
         if (is_secret)
             kap_buf_addf(why, "      %s: (secret)\n", key);
-        else if (!differs(key, v, now, why))
+        else if (!differs(f->written, key, v, now, why))
             continue;
         json_object_set(set, key, v);
     }
@@ -172,7 +178,7 @@ static enum kap_status apply_config(struct kap_client *c, const struct file *f, 
         return st;
     }
     KAP_TRY(st);
-    json_t *set = missing_options(f->body, element, r->secrets, &why);
+    json_t *set = missing_options(f, element, r->secrets, &why);
     json_t *body = json_pack("{s:O}", "set", set);
     const bool changes = json_object_size(set) > 0;
     if (changes) {
@@ -234,7 +240,8 @@ static enum kap_status apply_user_with(struct kap_client *c, const struct file *
     if (is_new && !password)
         return kap_fail(err, KAP_EINVAL, "a new user needs password or password-file");
     bool changes = is_new || (r->secrets && password);
-    json_object_foreach(f->body, key, v) changes |= !is_new && differs(key, v, json_object_get(had, key), &why);
+    json_object_foreach(f->body, key, v)
+        changes |= !is_new && differs(f->written, key, v, json_object_get(had, key), &why);
     json_decref(had);
     if (!changes) {
         r->unchanged++;
@@ -280,17 +287,22 @@ static enum kap_status apply_on_call(struct kap_client *c, const char *folder, c
     kap_client_escape(&one, f->id);
     KAP_TRY(kap_program_read(f->path, &text, err));
     KAP_TRY(kap_on_call_read_file(kap_buf_str(&text), kap_str(f->id), &wanted, err));
-    enum kap_status st = kap_client_json(c, "GET", one.p, NULL, &had, err);
+    json_t *written = json_deep_copy(wanted);
+    enum kap_status st = kap_references_resolve(wanted, f->path, err) == KAP_OK
+                             ? kap_client_json(c, "GET", one.p, NULL, &had, err)
+                             : KAP_EINVAL;
     const bool is_new = st == KAP_ENOTFOUND;
     bool changes = is_new;
     if (is_new || st == KAP_OK) {
-        json_object_foreach(wanted, key, v) changes |= !is_new && differs(key, v, json_object_get(had, key), &why);
+        json_object_foreach(wanted, key, v)
+            changes |= !is_new && differs(written, key, v, json_object_get(had, key), &why);
         json_object_foreach(had, key, v) changes |= !json_object_get(wanted, key);
         st = changes && !r->plan ? kap_client_json(c, "POST", all.p, wanted, &answer, err) : KAP_OK;
         if (st == KAP_OK)
             add_problems(answer, &why);
         json_decref(answer);
     }
+    json_decref(written);
     json_decref(wanted);
     json_decref(had);
     KAP_TRY(st);
@@ -316,11 +328,13 @@ static enum kap_status apply_schedule(struct kap_client *c, const struct file *f
 
 /* --- files --- */
 
-static enum kap_status read_body(struct file *f, struct kap_error *err)
+static enum kap_status read_body(struct file *f, bool reads_secrets, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     KAP_TRY(kap_program_read(f->path, &text, err));
     KAP_TRY(kap_yaml_read(kap_buf_str(&text), NULL, &f->body, err));
+    f->written = json_deep_copy(f->body);
+    KAP_TRY(kap_references_resolve(f->body, reads_secrets ? f->path : NULL, err));
     return json_is_object(f->body) ? KAP_OK : kap_fail(err, KAP_EINVAL, "must be a mapping of keys to values");
 }
 
@@ -347,10 +361,11 @@ enum kap_status apply_check_file(const char *folder, const char *path, struct ka
 {
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
     struct file f = { kap_strdup(path), kap_strndup(name, (size_t)(strrchr(name, '.') - name)) };
-    enum kap_status st = read_body(&f, err);
+    enum kap_status st = read_body(&f, false, err);
     if (st == KAP_OK)
         st = strcmp(folder, "users") == 0 ? check_user(&f, err) : complete_config(&f, true, err);
     json_decref(f.body);
+    json_decref(f.written);
     kap_free(f.path);
     kap_free(f.id);
     return st;
@@ -362,9 +377,10 @@ static void apply_file(struct kap_client *c, const struct kind *k, const char *f
     struct kap_error err;
     struct file f = { .path = kap_asprintf("%s/%s", folder, name) };
     f.id = kap_strndup(name, (size_t)(strrchr(name, '.') - name));
-    if (read_body(&f, &err) != KAP_OK || k->apply(c, &f, r, &err) != KAP_OK)
+    if (read_body(&f, true, &err) != KAP_OK || k->apply(c, &f, r, &err) != KAP_OK)
         apply_failed(r, k->name, f.id, f.path, err.msg);
     json_decref(f.body);
+    json_decref(f.written);
     kap_free(f.path);
     kap_free(f.id);
 }

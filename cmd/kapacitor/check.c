@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "commands.h"
+#include "config/definitions/references.h"
 #include "config/config.h"
 #include "config/definitions/files.h"
 #include "server/registry.h"
@@ -111,7 +112,9 @@ static enum kap_status read_vars(struct kap_tick_vars *ret, struct kap_error *er
     KAP_TRY(kap_program_read(given.vars, &text, err));
     if (kap_yaml_read(kap_buf_str(&text), NULL, &tree, err) != KAP_OK)
         return kap_wrap(err, "%s", given.vars);
-    enum kap_status st = kap_tick_vars_from_json(tree, ret, err);
+    enum kap_status st = kap_references_resolve(tree, NULL, err);
+    if (st == KAP_OK)
+        st = kap_tick_vars_from_json(tree, ret, err);
     json_decref(tree);
     if (st != KAP_OK)
         (void)kap_wrap(err, "%s", given.vars);
@@ -292,8 +295,11 @@ static enum kap_status add_tree(struct check_run *r, const char *path, struct ka
     if (json_object_get(first, "template-id") || json_object_get(first, "script")) {
         KAP_TRY(kap_task_file_read(text, &task, err));
         add_task(r, path, task);
+        return kap_references_resolve(json_object_get(task, "vars"), NULL, err);
     } else if (!json_object_get(first, "kind") && is_in_folder(path, "config")) {
         return apply_check_file("config", path, err);
+    } else if (json_object_get(first, "windows") || is_in_folder(path, "silences")) {
+        definitions_add_file(&r->files, DEFINITION_SILENCE, path);
     } else if (json_object_get(first, "topic") || json_object_get(first, "kind")) {
         definitions_add_file(&r->files, DEFINITION_HANDLER, path);
     } else if (json_object_get(first, "target") || is_in_folder(path, "inhibitions")) {

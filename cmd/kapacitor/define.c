@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "commands.h"
+#include "config/definitions/references.h"
 #include "findings.h"
 #include "tasks/dbrp.h"
 #include "tasks/files.h"
@@ -61,7 +62,9 @@ enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_
     json_t *inside = json_object_get(tree, "vars");
     const bool is_task_file = json_is_object(inside) && json_object_get(inside, "type") == NULL;
     json_t *vars = is_task_file ? inside : tree;
-    const enum kap_status st = kap_vars_check(vars, err);
+    enum kap_status st = kap_references_resolve(vars, path, err);
+    if (st == KAP_OK)
+        st = kap_vars_check(vars, err);
     if (st == KAP_OK)
         json_object_set(body, "vars", vars);
     json_decref(tree);
@@ -79,6 +82,7 @@ static enum kap_status put_file(json_t *body, const char *path, const char *id, 
     json_object_update(body, tree);
     json_object_del(body, "id");
     json_decref(tree);
+    KAP_TRY(kap_references_resolve(json_object_get(body, "vars"), path, err));
     return same ? KAP_OK : kap_fail(err, KAP_EINVAL, "Task id given on command line does not match id in %s", path);
 }
 
@@ -243,6 +247,8 @@ static int define_topic_handler(struct kap_client *c, const struct kap_command *
     struct kap_error err;
     json_t *list = NULL, *defined = json_object();
     enum kap_status st = read_file(args[0], kap_handler_file_read, &list, &err);
+    for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++)
+        st = kap_references_resolve(json_object_get(json_array_get(list, i), "options"), args[0], &err);
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++) {
         json_t *spec = json_array_get(list, i);
         st = put_handler(c, spec, &err);

@@ -11,8 +11,10 @@
 #include "client/program.h"
 #include "commands.h"
 #include "config/definitions/inhibitions.h"
+#include "config/definitions/silence_files.h"
 #include "oncall/read.h"
 #include "rules.h"
+#include "secrets.h"
 #include "server/registry.h"
 #include "stream/nodes/query_prom.h"
 #include "lang/pipeline/handler.h"
@@ -30,6 +32,7 @@ const struct definition_names definition_names[DEFINITION_KINDS] = {
     [DEFINITION_INHIBITION] = { "inhibition", "inhibitions", "/alerts/inhibitions" },
     [DEFINITION_PERSON] = { "person", "people", "/oncall/people" },
     [DEFINITION_SCHEDULE] = { "schedule", "schedules", "/oncall/schedules" },
+    [DEFINITION_SILENCE] = { "silence", "silences", "/alerts/silences" },
 };
 
 void definitions_done(struct definitions *d)
@@ -39,6 +42,7 @@ void definitions_done(struct definitions *d)
         kap_free(d->v[i].path);
         kap_free(d->v[i].error);
         json_decref(d->v[i].body);
+        json_decref(d->v[i].written);
     }
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         kap_free(d->ignored[kind]);
@@ -156,6 +160,8 @@ static enum kap_status read_one(struct definition *d, struct kap_error *err)
     const struct kap_str s = kap_buf_str(&text);
     if (d->kind == DEFINITION_INHIBITION)
         return kap_inhibition_read_file(kap_str(d->id), s, &d->body, err);
+    if (d->kind == DEFINITION_SILENCE)
+        return kap_silence_read_file(s, kap_str(d->id), &d->body, err);
     if (d->kind > DEFINITION_HANDLER)
         return kap_on_call_read_file(s, kap_str(d->id), &d->body, err);
     if (!kap_str_has_extension(kap_str(d->path), ".tick"))
@@ -184,7 +190,7 @@ static void take_file(struct definitions *all, enum definition_kind kind, const 
 {
     struct kap_error err;
     struct definition d = definition_of(kind, path);
-    if (read_one(&d, &err) != KAP_OK)
+    if (read_one(&d, &err) != KAP_OK || secrets_insert_placeholders(&d, &err) != KAP_OK)
         is_broken(&d, err.msg);
     add(all, d);
 }
@@ -206,7 +212,7 @@ static void take_handlers(struct definitions *all, const char *path)
         if (i)
             d = definition_of(DEFINITION_HANDLER, path);
         d.body = json_incref(json_array_get(list, i));
-        if (read_handler(d.body, &d.id, &err) != KAP_OK)
+        if (secrets_insert_placeholders(&d, &err) != KAP_OK || read_handler(d.body, &d.id, &err) != KAP_OK)
             is_broken(&d, err.msg);
         add(all, d);
     }
@@ -281,7 +287,7 @@ enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
     }
     return kap_fail(err, KAP_EINVAL,
                     "it has none of the folders tasks, templates, rules, handlers, inhibitions, people, schedules, "
-                    "users and config");
+                    "silences, users and config");
 }
 
 /* Backups, such as cpu.tick.bak and cpu.tick~, are left out on purpose. */
@@ -579,6 +585,24 @@ enum kap_status definitions_add_on_call(struct kap_client *c, enum definition_ki
     return st;
 }
 
+enum kap_status definitions_add_silences(struct kap_client *c, struct definitions *all, struct kap_error *err)
+{
+    json_t *answer = NULL, *silence;
+    size_t i;
+    const enum kap_status st = kap_client_json(c, "GET", definition_names[DEFINITION_SILENCE].list, NULL, &answer, err);
+    json_array_foreach(json_object_get(answer, "silences"), i, silence)
+    {
+        json_t *body = kap_silence_make_file(silence);
+        if (body && !kap_silence_file_has_expired(body))
+            add(all, (struct definition){ DEFINITION_SILENCE, kap_strdup(kap_json_get_cstr(silence, "id")),
+                                          .body = json_incref(body) });
+        json_decref(body);
+    }
+    json_decref(answer);
+    definitions_sort(all);
+    return st == KAP_ENOTFOUND ? KAP_OK : st;
+}
+
 /* ---- JSON: {"tasks": {ID: body}, "templates": {ID: body}} ---- */
 
 json_t *definitions_to_json(const struct definitions *d)
@@ -797,6 +821,12 @@ bool definition_is_same(const struct definition *wanted, const struct definition
     }
     if (wanted->is_rule) /* Each byte of a label counts, also in a line that looks like a dbrp statement. */
         same &= json_equal(json_object_get(wanted->body, "script"), json_object_get(had->body, "script"));
+    json_object_foreach(had->body, member, v)
+    {
+        /* The server adds the author of a silence. */
+        if (had->kind == DEFINITION_SILENCE && !json_object_get(wanted->body, member) && strcmp(member, "author") != 0)
+            same &= same_member(member, NULL, v, margin, why);
+    }
     json_t *databases = is_task ? databases_of(wanted->body) : NULL;
     if (databases) {
         json_t *now = databases_of(had->body);
@@ -874,10 +904,11 @@ static enum kap_status task_file(const struct definition *d, struct kap_buf *nam
                                  struct kap_error *err)
 {
     static const char *const of_template[] = { "template-id", "dbrps", "vars", "status", NULL };
-    static const char *const of_script[] = { "type", "dbrps", "status", "script", NULL };
+    static const char *const of_script[] = { "type", "dbrps", "status", "vars", "script", NULL };
+    const bool has_vars = json_object_size(json_object_get(d->body, "vars")) > 0;
     const bool from_template = kap_json_get_str(d->body, "template-id").n > 0;
     const bool enabled = kap_str_is(kap_json_get_str(d->body, "status"), "enabled");
-    if (!from_template && enabled && write_databases(d->body, text)) {
+    if (!from_template && !has_vars && enabled && write_databases(d->body, text)) {
         kap_buf_adds(name, ".tick");
         kap_buf_add(text, kap_json_get_str(d->body, "script"));
         return KAP_OK;
@@ -888,6 +919,8 @@ static enum kap_status task_file(const struct definition *d, struct kap_buf *nam
         json_object_del(body, "status");
     if (!from_template && names_databases(d->body))
         json_object_del(body, "dbrps");
+    if (!from_template && !has_vars)
+        json_object_del(body, "vars");
     const char *var_name;
     json_t *var;
     json_object_foreach(json_object_get(body, "vars"), var_name, var)
@@ -915,6 +948,8 @@ static enum kap_status handler_file(const struct definition *d, struct kap_buf *
 enum kap_status definition_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
                                 struct kap_error *err)
 {
+    if (d->written)
+        return definition_file(&(struct definition){ d->kind, d->id, .body = d->written }, name, text, err);
     if (d->kind == DEFINITION_HANDLER) { /* no ID has an '@' in it */
         kap_buf_addf(name, "handlers/%s@", kap_json_get_str(d->body, "id").p);
         kap_link_escape(name, kap_json_get_str(d->body, "topic")); /* it may have slashes */

@@ -8,6 +8,7 @@
  *     DIR/inhibitions/NAME.json|.yaml|.yml     an inhibition by labels
  *     DIR/people/NAME.json|.yaml|.yml          a person who may be on call
  *     DIR/schedules/NAME.json|.yaml|.yml       a schedule of people who are on call
+ *     DIR/silences/NAME.json|.yaml|.yml        a recurring silence
  *
  * which is the layout of the [load] directory. A task without a status is enabled. */
 #ifndef KAP_CMD_KAPACITOR_DEFINITIONS_H
@@ -22,6 +23,7 @@ enum definition_kind {
     DEFINITION_INHIBITION,
     DEFINITION_PERSON,
     DEFINITION_SCHEDULE,
+    DEFINITION_SILENCE,
     DEFINITION_KINDS
 };
 
@@ -36,7 +38,8 @@ struct definition {
     char *path;   /* of its file; NULL: it is the server's */
     json_t *body; /* as the API takes it, without the ID; NULL: the file is broken, error says how */
     char *error;
-    bool is_rule; /* a task of a rule file; its path is FILE:LINE */
+    bool is_rule;    /* a task of a rule file; its path is FILE:LINE */
+    json_t *written; /* the body with its references to secrets (secrets.h); NULL: it has none */
 };
 
 struct definitions { /* by kind, then ID */
@@ -70,6 +73,8 @@ enum kap_status definitions_fetch_tasks(struct kap_client *c, struct definitions
 /* Appends the people or the schedules. A server without on-call, such as Kapacitor 1.x, has none. */
 enum kap_status definitions_add_on_call(struct kap_client *c, enum definition_kind kind, bool with_bodies,
                                         struct definitions *all, struct kap_error *err);
+/* Appends the recurring silences. Kapacitor 1.x has none. */
+enum kap_status definitions_add_silences(struct kap_client *c, struct definitions *all, struct kap_error *err);
 json_t *definitions_to_json(const struct definitions *d); /* the caller's */
 void definitions_from_json(const json_t *json, struct definitions *ret);
 void definitions_done(struct definitions *d);

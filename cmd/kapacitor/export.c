@@ -6,6 +6,7 @@
 #include "base/yaml.h"
 #include "commands.h"
 #include "rules.h"
+#include "secrets.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -14,6 +15,7 @@
 
 static struct {
     bool force;
+    struct secret_places secrets;
 } given;
 
 static enum kap_status make_dir(const char *path, struct kap_error *err)
@@ -87,6 +89,7 @@ static enum kap_status fetch_rest(struct kap_client *c, struct definitions *all,
     KAP_TRY(definitions_add_on_call(c, DEFINITION_PERSON, true, all, err));
     definitions_sort(all);
     const bool has_secrets = all->n && all->v[all->n - 1].kind >= DEFINITION_HANDLER;
+    KAP_TRY(definitions_add_silences(c, all, err));
     return has_secrets ? must_be_complete(c, err) : KAP_OK;
 }
 
@@ -96,7 +99,7 @@ static bool is_unchanged(const struct definition *file, const struct definition 
     KAP_AUTO_BUF struct kap_buf difference = { 0 };
     if (file->error)
         return false;
-    if (d->kind <= DEFINITION_HANDLER)
+    if (d->kind <= DEFINITION_HANDLER || d->kind == DEFINITION_SILENCE)
         return definition_is_same(file, d, "", &difference) &&
                (json_object_get(file->body, "vars") || !json_object_size(json_object_get(d->body, "vars")));
     json_object_del(file->body, "id");
@@ -180,6 +183,7 @@ static enum kap_status write_files(struct export_run *r, struct kap_error *err)
     KAP_TRY(make_folders(r->dir, &r->all, err));
     KAP_TRY(definitions_read(r->dir, &r->present, err));
     KAP_TRY(collect_rule_files(r, err));
+    KAP_TRY(secrets_export(r->dir, given.secrets, &r->present, &r->all, err));
     for (size_t i = 0; i < r->all.n; i++)
         if (collect_file(r, &r->all.v[i], err) != KAP_OK)
             return kap_wrap(err, "%s %s", definition_names[r->all.v[i].kind].one, r->all.v[i].id);
@@ -202,6 +206,8 @@ static int export_definitions(struct kap_client *c, const struct kap_command *se
     const char *dir = apply_take_directory(self, args, n, &code);
     if (!dir)
         return code;
+    if (given.secrets.folder && given.secrets.env_file)
+        return kap_command_misused(self, "Only one of -secret-files and -secret-env can be given.");
     struct export_run r = { dir };
     struct kap_error err;
     if (definitions_fetch(c, &r.all, &err) != KAP_OK)
@@ -220,12 +226,15 @@ static int export_definitions(struct kap_client *c, const struct kap_command *se
 
 static const struct kap_flag export_flags[] = {
     { KAP_FLAG_BOOL, "force", &given.force, "Write into a directory that holds definitions already." },
+    { KAP_FLAG_STRING, "secret-env", &given.secrets.env_file,
+      "Refer to variables for secrets, and append these to this file as NAME='value'." },
+    { KAP_FLAG_STRING, "secret-files", &given.secrets.folder,
+      "Refer to files for secrets, and write these into this folder." },
     { 0 },
 };
 
 const struct kap_command kap_export_commands[] = {
-    { "export",
-      "Write all tasks, templates, handlers, inhibitions, people and schedules to a directory, as apply reads them.",
+    { "export", "Write all definitions except users and the configuration to a directory, as apply reads them.",
       "[options] DIR", export_flags, export_definitions },
     { 0 },
 };

@@ -15,6 +15,7 @@ json_t *findings_make_proposal(const struct definitions *all, bool is_complete)
     for (int kind = 0; kind < DEFINITION_KINDS && is_complete; kind++)
         if (all->has_folder[kind] && !all->ignored[kind] && !has_error[kind])
             json_array_append_new(complete, json_string(definition_names[kind].folder));
+    json_object_del(proposal, definition_names[DEFINITION_SILENCE].folder); /* They depend on no other definition. */
     json_object_set_new(proposal, "complete", complete);
     return proposal;
 }

@@ -1,6 +1,7 @@
 /* People and schedules in the load directory: a file in YAML or JSON for each, whose name is its ID. */
 #include "oncall/impl.h"
 
+#include "config/definitions/references.h"
 #include "oncall/read.h"
 
 static enum kap_status take(struct kap_oncall *o, enum kap_oncall_kind kind, const struct kap_definition_file *f,
@@ -9,8 +10,10 @@ static enum kap_status take(struct kap_oncall *o, enum kap_oncall_kind kind, con
     json_t *tree;
     KAP_TRY(kap_on_call_read_file(f->text, f->name, &tree, err));
     json_t *had = kap_oncall_get(o, kind, f->name);
-    *changed = !json_equal(had, tree);
-    const enum kap_status st = *changed ? kap_oncall_put(o, kind, tree, KAP_HOST_FULL_ACCESS, NULL, err) : KAP_OK;
+    enum kap_status st = kap_references_resolve(tree, f->path, err);
+    *changed = st == KAP_OK && !json_equal(had, tree);
+    if (*changed)
+        st = kap_oncall_put(o, kind, tree, KAP_HOST_FULL_ACCESS, NULL, err);
     json_decref(had);
     json_decref(tree);
     return st;

@@ -132,6 +132,7 @@ static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def,
         def->script = kap_arena_str(def->arena, rq->script);
     }
     def->enabled = rq->status == KAP_STATUS_ENABLED;
+    def->file = kap_arena_str(def->arena, rq->file);
     KAP_TRY(take_vars(def, rq, err));
     struct kap_tick_script *script;
     KAP_TRY(kap_script_parse(def->script, &script, err));
@@ -238,6 +239,8 @@ static enum kap_status update_rest(struct kap_tasks *t, const struct kap_definit
         kap_definition_set_dbrps(def, rq->dbrps, rq->ndbrps);
     if (rq->status != KAP_STATUS_UNSAID)
         def->enabled = rq->status == KAP_STATUS_ENABLED;
+    if (rq->has_file || !kap_str_eq(old->id, def->id)) /* The old file does not define a task of another ID. */
+        def->file = kap_arena_str(def->arena, rq->file);
     if (st == KAP_OK && rq->has_vars)
         st = take_vars(def, rq, err);
     if (st == KAP_OK)

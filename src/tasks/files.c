@@ -1,6 +1,8 @@
 #include "tasks/files.h"
 
+#include "base/mem.h"
 #include "base/yaml.h"
+#include "config/definitions/references.h"
 #include "lang/tick/tick.h"
 #include "tasks/dbrp.h"
 
@@ -35,13 +37,24 @@ enum kap_status kap_task_file_read(struct kap_str text, json_t **ret, struct kap
     json_t *tree = NULL;
     KAP_TRY(kap_single_file_read(text, "task", &tree, err));
     enum kap_status st = read_dbrps(tree, err);
+    json_t *vars = json_deep_copy(json_object_get(tree, "vars"));
     if (st == KAP_OK)
-        st = kap_vars_check(json_object_get(tree, "vars"), err);
+        st = kap_references_resolve(vars, NULL, err);
+    if (st == KAP_OK)
+        st = kap_vars_check(vars, err);
+    json_decref(vars);
     if (st == KAP_OK)
         *ret = tree;
     else
         json_decref(tree);
     return st;
+}
+
+char *kap_task_file_shorten_path(const char *path)
+{
+    const char *name = strrchr(path, '/'), *folder = name ? memrchr(path, '/', (size_t)(name - path)) : NULL;
+    const char *begin = folder ? folder + 1 : path, *extension = strrchr(begin, '.');
+    return kap_strndup(begin, extension ? (size_t)(extension - begin) + strcspn(extension, ":") : strlen(begin));
 }
 
 bool kap_task_file_is_test(const char *path, struct kap_str text)

@@ -10,5 +10,7 @@ enum kap_status kap_task_file_read(struct kap_str text, json_t **ret, struct kap
 enum kap_status kap_vars_check(const json_t *vars, struct kap_error *err);
 /* Whether the file is for `kapacitor test`, and not the definition of a task whose ID ends with ".test". */
 bool kap_task_file_is_test(const char *path, struct kap_str text);
+/* "tasks/cpu.tick": the end of a path, which a task stores as its "file"; without a line number. The caller's. */
+char *kap_task_file_shorten_path(const char *path);
 
 #endif

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/definitions/references.h"
 #include "tasks/files.h"
 #include "tasks/rule_files.h"
 
@@ -53,6 +54,17 @@ static bool is_defined(struct kap_tasks *t, enum kap_definition_kind kind, const
     return def->enabled ? failed == NULL : f->keeps_disabled;
 }
 
+/* Not at the start of a cluster's member: its definition may be outdated, and would then replace the later one. */
+static enum kap_status store_file_name(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
+                                       struct kap_str file, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf body = { 0 }, ignored = { 0 };
+    json_t *tree = json_pack("{s:s%}", "file", file.p, file.n);
+    const enum kap_status st = kap_task_update_by(t, author, id, text_of(tree, &body), &ignored, err);
+    json_decref(tree);
+    return st;
+}
+
 static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_definition_file *f,
                               json_t *tree, bool *changed, struct kap_error *err)
 {
@@ -64,6 +76,9 @@ static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind
     struct kap_task_request rq;
     const bool is_task = kind == KAP_DEFINITION_TASK;
     struct kap_definition *old = kap_tasks_get(t, kind, id);
+    KAP_AUTO_FREE char *file = kap_task_file_shorten_path(f->path);
+    if (is_task)
+        json_object_set_new(tree, "file", json_string(file));
     if (old == NULL) {
         *changed = true;
         json_object_set_new(tree, "id", json_stringn(id.p, id.n));
@@ -85,6 +100,8 @@ static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind
         if (*changed)
             st = is_task ? kap_task_update_by(t, &author, id, text, &ignored, err)
                          : kap_template_update_by(t, &author, id, text, &ignored, err);
+        else if (!f->keeps_disabled && rq.has_file && !kap_str_eq(rq.file, old->file))
+            st = store_file_name(t, &author, id, rq.file, err);
         kap_task_request_done(&rq);
     }
     kap_definition_unref(old);
@@ -123,7 +140,9 @@ static enum kap_status take_task_file(void *tasks, const struct kap_definition_f
         return KAP_OK;
     KAP_TRY(kap_task_file_read(f->text, &tree, err));
     json_object_del(tree, "id"); /* the file's name is */
-    const enum kap_status st = define(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);
+    enum kap_status st = kap_references_resolve(json_object_get(tree, "vars"), f->path, err);
+    if (st == KAP_OK)
+        st = define(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);
     json_decref(tree);
     return st;
 }

@@ -31,6 +31,7 @@ struct kap_definition {
         is_spread; /* The ticks of this run are shifted. A run that release 0.3.0 began keeps its ticks on all members. */
     bool reloading;          /* this run began with a reload, or the next one will: the state is kept */
     struct kap_str versions; /* packed: see versions.c. Of tasks only */
+    struct kap_str file;     /* from which `apply` or the load directory defines the task; "": none */
     /* See outlines.c. Both are set once, under the table's lock. */
     _Atomic bool is_outlined;
     struct kap_task_outline *outline;
@@ -139,6 +140,8 @@ struct kap_task_request {
     struct kap_error vars_error;
     struct kap_host_access access; /* of who asks */
     bool reload;                   /* with status disabled: it will be enabled again at once */
+    bool has_file;
+    struct kap_str file;
     /* for the task's versions */
     struct kap_str note, by, user, program; /* `by`: who, according to the request; `user`: who is logged in */
     int64_t if_version, restore;            /* numbers of versions; 0: not given */

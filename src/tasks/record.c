@@ -5,12 +5,14 @@
 #include "base/mem.h"
 #include "stream/nodes/alert_outline.h"
 
+enum { FILE_BYTES = 1024 };
+
 static struct kap_definition *new_definition(struct kap_arena *arena)
 {
     struct kap_definition *d = KAP_ARENA_NEW(arena, struct kap_definition);
     d->refs = 1;
     d->arena = arena;
-    d->id = d->template_id = d->script = d->versions = KAP_STR("");
+    d->id = d->template_id = d->script = d->versions = d->file = KAP_STR("");
     d->type = KAP_TASK_INVALID;
     return d;
 }
@@ -64,7 +66,7 @@ static void vars_copy(const struct kap_tick_vars *from, struct kap_tick_vars *to
 struct kap_definition *kap_definition_copy(const struct kap_definition *d)
 {
     size_t bytes = sizeof *d + d->ndbrps * sizeof *d->dbrps + d->id.n + d->template_id.n + d->script.n + d->versions.n +
-                   32;
+                   d->file.n + 32;
     for (size_t i = 0; i < d->ndbrps; i++)
         bytes += d->dbrps[i].db.n + d->dbrps[i].rp.n + 2;
     struct kap_definition *copy = new_definition(kap_arena_new_for(bytes));
@@ -73,6 +75,7 @@ struct kap_definition *kap_definition_copy(const struct kap_definition *d)
     copy->template_id = kap_arena_str(copy->arena, d->template_id);
     copy->script = kap_arena_str(copy->arena, d->script);
     copy->versions = kap_arena_str(copy->arena, d->versions);
+    copy->file = kap_arena_str(copy->arena, d->file);
     copy->type = d->type;
     vars_copy(&d->vars, &copy->vars);
     copy->enabled = d->enabled;
@@ -133,6 +136,8 @@ void kap_definition_encode(const struct kap_definition *d, struct kap_buf *out)
         kap_json_member_bool(&j, "spread", true);
     if (d->reloading)
         kap_json_member_bool(&j, "reloading", true);
+    if (d->file.n)
+        kap_json_member_str(&j, "file", d->file);
     if (d->versions.n)
         kap_json_member_str(&j, "versions", d->versions);
     kap_json_object_end(&j);
@@ -163,6 +168,7 @@ enum kap_status kap_definition_decode(struct kap_str id, struct kap_str text, st
     d->template_id = kap_arena_str(d->arena, kap_json_get_str(json, "template-id"));
     d->script = kap_arena_str(d->arena, kap_json_get_str(json, "script"));
     d->versions = kap_arena_str(d->arena, kap_json_get_str(json, "versions"));
+    d->file = kap_arena_str(d->arena, kap_json_get_str(json, "file"));
     const struct kap_str type = kap_json_get_str(json, "type");
     d->type = kap_str_is(type, "batch")    ? KAP_TASK_BATCH
               : kap_str_is(type, "stream") ? KAP_TASK_STREAM
@@ -247,6 +253,8 @@ static bool take_all(struct kap_task_request *rq, json_t *json)
     if (st != KAP_OK && !rq->misfit)
         return false;
     rq->has_vars = rq->vars.n > 0 || rq->misfit;
+    rq->has_file = json_is_string(json_object_get(json, "file"));
+    rq->file = kap_utf8_cut(kap_str(kap_json_get_cstr(json, "file")), FILE_BYTES);
     rq->reload = json_is_true(json_object_get(json, "reload"));
     return true;
 }

@@ -308,7 +308,7 @@ enum kap_status kap_task_versions(struct kap_tasks *t, struct kap_str id, int64_
         json_t *list = json_array();
         for (size_t i = json_array_size(versions); i-- > 0;)
             json_array_append_new(list, shown(json_array_get(versions, i), false));
-        answer = json_pack("{s:o}", "versions", list);
+        answer = json_pack("{s:o, s:s*}", "versions", list, "file", def->file.n ? def->file.p : NULL);
     }
     if (answer)
         put_json(answer, out);

@@ -244,6 +244,10 @@ static void write_template_id(struct kap_json *j, const struct viewed *v)
 {
     kap_json_str(j, v->def->template_id);
 }
+static void write_file(struct kap_json *j, const struct viewed *v)
+{
+    kap_json_str(j, v->def->file);
+}
 static void write_status(struct kap_json *j, const struct viewed *v)
 {
     kap_json_cstr(j, v->def->enabled ? "enabled" : "disabled");
@@ -297,6 +301,7 @@ static const struct field {
     { "stats", write_stats, true, false },
     { "cost", write_cost, true, false, .on_request = true },
     { "activity", write_activity, true, false, .on_request = true },
+    { "file", write_file, true, false, .on_request = true },
     { "created", write_created, true, true },
     { "modified", write_modified, true, true },
     { "last-enabled", write_last_enabled, true, false },

@@ -205,6 +205,9 @@ class Kinds(unittest.TestCase):
     """The client cannot ask the server's registry for its kinds, so it has a list of its own."""
     EXAMPLES = {'templates': ('limits.tick', TEMPLATE), 'tasks': ('cpu.tick', CPU), 'handlers': ('log.yaml', FILES['handlers/log.yaml']),
                 'people': ('ann.yaml', 'contacts: [{kind: log, options: {path: /dev/null}}]\n'),
+                'inhibitions': ('down.yaml', 'source: [alertname=Down]\ntarget: [severity=warning]\n'),
+                'rules': ('up.yml', 'groups: [{name: g, rules: [{alert: Down, expr: up == 0}]}]\n'),
+                'silences': ('backup.yaml', 'topic: cpu\nwindows: sun 02:00-04:00\n'),
                 'schedules': ('db.yaml', 'rotations: [{people: ann}]\n')}
 
     def test_each_folder_of_the_load_directory_is_exported_and_pruned(self):

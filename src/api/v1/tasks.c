@@ -13,7 +13,7 @@
 #include "tasks/offline/replay/replay.h"
 #include "tasks/task.h"
 
-#define TASK_MEMBERS "id template-id type dbrps script status vars reload note by if-version restore-version"
+#define TASK_MEMBERS "id template-id type dbrps script status vars reload note by if-version restore-version file"
 #define TEMPLATE_MEMBERS "id type script note by"
 #define MAX_BODY_BYTES (4 << 20) /* a script may have 1 MiB, and JSON escapes it */
 

@@ -18,7 +18,7 @@
 static uint64_t hash_of(const struct kap_catalog_entry *e, bool with_status)
 {
     static const char *const others[] = { "created",   "modified", "last-enabled", "run",
-                                          "reloading", "spread",   "versions" };
+                                          "reloading", "spread",   "versions",     "file" };
     if (e->kind == KAP_CATALOG_USER && e->id.n && e->id.p[0] == '_')
         return 0; /* tokens and sessions, under random names */
     json_t *json = json_loadb(e->blob.p ? e->blob.p : "", e->blob.n, JSON_DECODE_ANY, NULL);

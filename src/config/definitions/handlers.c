@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/lock.h"
 #include "config/definitions/files.h"
+#include "config/definitions/references.h"
 
 struct kap_topic_handlers {
     struct kap_definitions *definitions;
@@ -136,6 +137,8 @@ static enum kap_status take_file(void *ctx, const struct kap_definition_file *f,
     json_t *list = NULL;
     KAP_TRY(kap_handler_file_read(f->text, &list, err));
     enum kap_status st = KAP_OK;
+    for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++)
+        st = kap_references_resolve(json_object_get(json_array_get(list, i), "options"), f->path, err);
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++)
         st = take_one(ctx, json_array_get(list, i), f->ids, changed, err);
     json_decref(list);

@@ -7,6 +7,7 @@
 #include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/definitions/silence_files.h"
 
 #define KEPT_NS (24 * KAP_HOUR) /* after its end */
 
@@ -53,6 +54,7 @@ static const struct kap_definition_type type = {
     .apply = apply,
     .discard = discard,
     .remove = remove_silence,
+    .folders = kap_silence_folders,
 };
 
 static void warn_if_boundless(void *ctx, const struct kap_silence *s)

@@ -5,8 +5,7 @@ import { useAnswer } from '../server'
 import type { Responses } from '../types'
 
 export function FileNotice({ id }: { id: string }) {
-  const versions = useAnswer<Responses['listVersions']>(id && `${path('tasks', id)}/versions`).value?.versions
-  const file = versions?.find((v) => v.program.startsWith('file '))?.program.slice('file '.length)
+  const file = useAnswer<Responses['listVersions']>(id && `${path('tasks', id)}/versions`).value?.file
   return file ? (
     <Warning>
       <span>

@@ -1,0 +1,122 @@
+/* Resolves the references of definitions, and keeps their secrets out of the report of `apply`. */
+#include "secrets.h"
+
+#include "alerts/notify/sent.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "base/url.h"
+#include "config/definitions/references.h"
+#include "server/audit/hide.h"
+
+json_t *secrets_find_part(const struct definition *d)
+{
+    if (d->kind == DEFINITION_HANDLER || d->kind == DEFINITION_TASK)
+        return json_object_get(d->body, d->kind == DEFINITION_TASK ? "vars" : "options");
+    return d->kind == DEFINITION_PERSON || d->kind == DEFINITION_SCHEDULE ? d->body : NULL;
+}
+
+enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_error *err)
+{
+    if (kap_has_references(secrets_find_part(d)))
+        d->written = json_deep_copy(d->body);
+    return kap_references_resolve(secrets_find_part(d), NULL, err);
+}
+
+void secrets_resolve_all(struct definitions *all)
+{
+    for (size_t i = 0; i < all->n; i++) {
+        struct definition *d = &all->v[i];
+        struct kap_error err;
+        if (!d->written || d->error)
+            continue;
+        json_decref(d->body);
+        d->body = json_deep_copy(d->written);
+        if (kap_references_resolve(secrets_find_part(d), d->path, &err) != KAP_OK) {
+            d->error = kap_strdup(err.msg);
+            json_decref(d->body);
+            d->body = NULL;
+        }
+    }
+}
+
+json_t *secrets_mark_values(const struct definition *d)
+{
+    json_t *versions[2] = { json_deep_copy(d->body), NULL };
+    if (d->kind <= DEFINITION_TASK)
+        kap_audit_hide(NULL, KAP_DEFINITION_TASK, kap_str(d->id), versions);
+    else if (d->kind == DEFINITION_HANDLER)
+        kap_audit_hide(NULL, KAP_DEFINITION_HANDLER, kap_str(d->id), versions);
+    else if (d->kind == DEFINITION_PERSON)
+        kap_audit_hide(NULL, KAP_DEFINITION_ON_CALL, kap_str(d->id), versions);
+    else if (strstr(kap_json_get_cstr(d->body, "calendar"), "://"))
+        json_object_set_new(versions[0], "calendar", json_string(KAP_AUDIT_HIDDEN));
+    return versions[0];
+}
+
+bool secrets_is_marked(const json_t *mark)
+{
+    return kap_str_is(kap_json_text(mark), KAP_AUDIT_HIDDEN);
+}
+
+bool secrets_is_private_url(const json_t *v)
+{
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    const struct kap_str url = kap_json_text(v);
+    if (!kap_url_is_http(url))
+        return false;
+    kap_sent_url(&shown, url, (struct kap_strings){ 0 });
+    return !kap_str_eq(kap_buf_str(&shown), url);
+}
+
+/* --- comparing --- */
+
+static void hide_strings(json_t *v, const char *text)
+{
+    json_string_set(v, text);
+    for (size_t i = 0; i < json_array_size(v); i++)
+        hide_strings(json_array_get(v, i), text);
+    for (void *it = json_object_iter(v); it; it = json_object_iter_next(v, it))
+        if (strcmp(json_object_iter_key(it), "type") != 0) /* of an item of a var */
+            hide_strings(json_object_iter_value(it), text);
+}
+
+/* Hides what the file refers to, and the secrets of the server that the file no longer has. Items of a list may have moved, so
+ * a list is hidden as a whole. `marks` belong to `had`. */
+static void hide_secrets(const json_t *written, const json_t *marks, json_t *wanted, json_t *had)
+{
+    const char *key;
+    json_t *v;
+    if (kap_is_reference(written) || (json_is_array(written) && kap_has_references(written)) ||
+        (!wanted && (secrets_is_marked(marks) || secrets_is_private_url(had)))) {
+        hide_strings(wanted, json_equal(wanted, had) ? "(secret)" : "(new secret)");
+        hide_strings(had, "(secret)");
+        return;
+    }
+    json_object_foreach(wanted, key, v)
+    {
+        hide_secrets(json_object_get(written, key), json_object_get(marks, key), v, json_object_get(had, key));
+    }
+    json_object_foreach(had, key, v)
+    {
+        if (!json_object_get(wanted, key))
+            hide_secrets(NULL, json_object_get(marks, key), NULL, v);
+    }
+}
+
+bool secrets_compare_definitions(const struct definition *wanted, const struct definition *had, const char *margin,
+                                 struct kap_buf *why)
+{
+    KAP_AUTO_BUF struct kap_buf with_secrets = { 0 };
+    if (definition_is_same(wanted, had, margin, &with_secrets))
+        return true;
+    struct definition after = *wanted, before = *had;
+    json_t *marks = secrets_mark_values(had);
+    after.body = json_deep_copy(wanted->body);
+    before.body = json_deep_copy(had->body);
+    hide_secrets(wanted->written, marks, after.body, before.body);
+    (void)definition_is_same(&after, &before, margin, why);
+    json_decref(after.body);
+    json_decref(before.body);
+    json_decref(marks);
+    return false;
+}

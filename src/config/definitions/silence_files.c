@@ -1,0 +1,156 @@
+/* Reads the files of recurring silences, and loads their folder. */
+#include "config/definitions/silence_files.h"
+
+#include "base/clock.h"
+#include "base/gotime.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "base/yaml.h"
+#include "config/definitions/silences.h"
+
+#include <strings.h>
+
+/* The first ones depend on the moment at which a silence is made. */
+static const char *const members[] = { "duration", "until",  "kind",    "alerts",  "id",       "topic",
+                                       "event",    "tags",   "levels",  "up-to",   "matchers", "comment",
+                                       "author",   "starts", "expires", "windows", "zone" };
+enum { NOT_IN_FILES = 4 };
+
+json_t *kap_silence_make_file(const json_t *silence)
+{
+    for (size_t i = 0; i < NOT_IN_FILES; i++)
+        if (json_object_get(silence, members[i]))
+            return NULL;
+    json_t *file = json_object_get(silence, "windows") ? json_deep_copy(silence) : NULL;
+    json_object_del(file, "id");
+    json_object_del(file, "created");
+    return file;
+}
+
+bool kap_silence_file_has_expired(const json_t *file)
+{
+    int64_t end_ns;
+    return kap_time_parse_rfc3339(kap_json_get_str(file, "expires"), &end_ns, NULL) == KAP_OK &&
+           end_ns <= kap_clock_wall(&kap_clock_system);
+}
+
+static json_t *encode_silence(const struct kap_silence *s)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    kap_json_tree_init(&j, &tree);
+    kap_silence_json(s, &j);
+    json_t *whole = kap_json_tree_done(&j), *file = kap_silence_make_file(whole);
+    json_decref(whole);
+    return file;
+}
+
+/* Files may have windows as the client's -window takes them: "sun 02:00-04:00". */
+static enum kap_status expand_windows(json_t *file, struct kap_error *err)
+{
+    const json_t *given = json_object_get(file, "windows");
+    struct kap_window windows[KAP_WINDOWS_MOST];
+    struct kap_json_tree tree;
+    struct kap_json j;
+    size_t n = 0;
+    if (!json_is_string(given) && !json_is_string(json_array_get(given, 0)))
+        return KAP_OK;
+    if (kap_windows_read(given, KAP_TIMES_RANGES, windows, &n, err) != KAP_OK)
+        return kap_wrap(err, "windows");
+    kap_json_tree_init(&j, &tree);
+    kap_json_array(&j);
+    for (size_t i = 0; i < n; i++)
+        kap_window_json(&windows[i], &j);
+    kap_json_array_end(&j);
+    json_object_set_new(file, "windows", kap_json_tree_done(&j));
+    return KAP_OK;
+}
+
+static enum kap_status normalise_file(json_t *file, struct kap_str name, json_t **ret, struct kap_error *err)
+{
+    struct kap_silence s;
+    kap_json_name_members(file, members, KAP_COUNT(members));
+    if (name.n == 0 || (json_object_get(file, "id") && !kap_str_eq(kap_json_get_str(file, "id"), name)))
+        return kap_fail(err, KAP_EINVAL, "the silence's ID is the file's name");
+    for (size_t i = 0; i < NOT_IN_FILES; i++)
+        if (json_object_get(file, members[i]))
+            return kap_fail(err, KAP_EINVAL,
+                            "a silence in a file cannot have \"%s\": it has windows, and may end by \"expires\"",
+                            members[i]);
+    KAP_TRY(expand_windows(file, err));
+    if (!json_array_size(json_object_get(file, "windows")))
+        return kap_fail(err, KAP_EINVAL,
+                        "only recurring silences have files: add a line like \"windows: sun 02:00-04:00\"");
+    KAP_TRY(kap_silence_make(file, 0, &s, err));
+    *ret = encode_silence(&s);
+    kap_silence_done(&s);
+    return KAP_OK;
+}
+
+/* `rack: 07` and `country: no` are patterns of tags. */
+static bool is_text(const char *key)
+{
+    return strcasecmp(key, "isRegex") != 0 && strcasecmp(key, "isEqual") != 0;
+}
+
+enum kap_status kap_silence_read_file(struct kap_str text, struct kap_str name, json_t **ret, struct kap_error *err)
+{
+    json_t *file;
+    KAP_TRY(kap_single_file_read(text, "silence", &file, err)); /* It checks that the file is one object. */
+    json_decref(file);
+    KAP_TRY(kap_yaml_read(text, is_text, &file, err));
+    const enum kap_status st = normalise_file(file, name, ret, err);
+    json_decref(file);
+    return st;
+}
+
+/* --- the load directory --- */
+
+struct search {
+    struct kap_str id;
+    json_t *found;
+};
+
+static void find_silence(void *ctx, const struct kap_silence *s)
+{
+    struct search *search = ctx;
+    if (!search->found && kap_str_eq(s->id, search->id))
+        search->found = encode_silence(s);
+}
+
+static enum kap_status store_silence(struct kap_stored_silences *stored, struct kap_str id, json_t *file,
+                                     struct kap_error *err)
+{
+    const int64_t now_ns = kap_clock_wall(&kap_clock_system);
+    struct kap_silence s;
+    if (json_object_set_new(file, "id", json_stringn(id.p, id.n)) != 0)
+        return kap_fail(err, KAP_EINVAL, "the file's name is not valid UTF-8");
+    KAP_TRY(kap_silence_make(file, now_ns, &s, err));
+    return kap_stored_silences_put(stored, &s, now_ns, err);
+}
+
+static enum kap_status load_file(void *stored, const struct kap_definition_file *f, bool *changed,
+                                 struct kap_error *err)
+{
+    struct search search = { f->name, NULL };
+    json_t *file = NULL;
+    KAP_TRY(kap_silence_read_file(f->text, f->name, &file, err));
+    kap_silences_each(kap_stored_silences_registry(stored), find_silence, &search);
+    *changed = search.found ? !json_equal(search.found, file) : !kap_silence_file_has_expired(file);
+    const enum kap_status st = *changed ? store_silence(stored, f->name, file, err) : KAP_OK;
+    json_decref(search.found);
+    json_decref(file);
+    return st;
+}
+
+static enum kap_status drop_silence(void *stored, struct kap_str id, struct kap_error *err)
+{
+    const enum kap_status st = kap_stored_silences_drop(stored, id, err);
+    return st == KAP_ENOTFOUND ? KAP_OK : st;
+}
+
+/* A silence is in effect before the tasks and handlers that come with it, and until they are gone. */
+const struct kap_definition_folder kap_silence_folders[] = {
+    { "silences", .load_rank = -1, .drop_rank = 10, .take_tree = load_file, .drop = drop_silence },
+    { 0 },
+};
