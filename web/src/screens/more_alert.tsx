@@ -139,9 +139,12 @@ function Notified({ e }: { e: AlertRow }) {
 
 const WORDS: Record<string, string> = { sent: 'Sent', retrying: 'Not accepted yet, tried since', refused: 'Refused' }
 
-const useExplanation = (e: AlertRow) => {
-  const task = taskOf(e)
-  return useAnswer<Explanation>(task && locateExplanation(e), 'alerts', 15_000)
+function useExplanation(e: AlertRow) {
+  const ofNode = useAnswer<Explanation>(taskOf(e) && locateExplanation(e), 'alerts', 15_000)
+  // An edit of the script renumbers its nodes, while the alert stays open.
+  const isRenamed = ofNode.value?.nodes.every((n) => n.node !== e.node)
+  const ofTask = useAnswer<Explanation>(isRenamed ? locateExplanation({ ...e, node: '' }) : '', 'alerts', 15_000)
+  return isRenamed ? ofTask : ofNode
 }
 
 /* The message is that of the moment when the level changed. Nothing, while it has the value of now. */
