@@ -2115,7 +2115,7 @@ paths:
                             properties:
                               notify: {type: string, enum: [on-call, next, everybody, people, schedule]}
                               names: {type: array, items: {type: string}, description: 'The people, or the other schedule.'}
-                              people: {type: array, items: {type: string}, description: Whom the step would notify now.}
+                              people: {type: array, items: {type: string}, description: 'The people whom it names now, also if an earlier step notifies them.'}
                               after-seconds: {type: number}
                         overrides:
                           type: array

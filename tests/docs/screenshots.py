@@ -105,10 +105,11 @@ def main():
         with Cluster(build) as cluster:
             fill(cluster.start().join(), sink)
             for name, path, height, text in (('alerts', '/', 520, 'web-07'), ('why', '/tasks/disk?why=db-07', 700, 'used_percent'),
-                                             ('oncall', '/oncall', 480, 'ben')):
-                browser.screen(1100, height, False)
+                                             ('oncall', '/oncall', 510, 'ben')):
+                browser.screen(1200, height, False)
                 browser.open(cluster.members[0].url + path)
                 browser.sees(text, seconds=30)
+                browser.eval('document.activeElement.blur()')
                 browser.shot(str(folder / f'{name}.png'))
     finally:
         browser.end()
