@@ -570,7 +570,8 @@ class Console(unittest.TestCase):
     def test_the_cluster(self):
         b = self.open('/cluster', 'All 3 members answer', 'serverB', 'delivers', 'What happened')
         b.until('document.querySelectorAll(".curve polyline").length == 3', 5)
-        b.sees('member is listed', "this member delivers the cluster's alerts")
+        events = {'member is listed', "this member delivers the cluster's alerts"}
+        wait_for('joins and leaders', lambda: events <= {e['text'] for e in self.a.get('/cluster/log?events=true&limit=1000')['entries']})
         self.assertNotIn('cluster ID changed', b.text())
         self.shown('cluster')
 
