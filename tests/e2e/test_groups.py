@@ -22,7 +22,7 @@ BUILD = pathlib.Path(sys.argv[1]).resolve()
 HANDLERS = '/alerts/topics/alertmanager/handlers'
 TITLE = ('[{{ .Status | toUpper }}{{ if eq .Status "firing" }}:{{ .Alerts.Firing | len }}{{ end }}] {{ .GroupLabels.SortedPairs.Values | join " " }} '
          '({{ with .CommonLabels.Remove .GroupLabels.Names }}{{ .Values | join " " }}{{ end }}){{ .CommonLabels.missing }}')
-TEXT = ('{{ define "one" }}{{ range .Labels.SortedPairs }}{{ .Name }}={{ .Value }} {{ end }}{{ .Annotations.summary | title }} {{ .Fingerprint }} '
+TEXT = ('{{ define "one" }}{{ range .Labels.SortedPairs }}{{ .Name }}={{ .Value }} {{ end }}{{ .Annotations.summary | toUpper }} {{ .Fingerprint }} '
         '{{ .StartsAt }} {{ .EndsAt.Format "2006-01-02 15:04:05" }} {{ .GeneratorURL }}\n{{ end }}'
         '{{ range .Alerts.Firing }}{{ template "one" . }}{{ end }}--{{ range .Alerts.Resolved }}{{ template "one" . }}{{ end }}{{ .CommonAnnotations }}')
 
@@ -171,9 +171,9 @@ class BesideAlertmanager(Case):
         self.urls = f'http://127.0.0.1:{port}', self.cluster.members[-1].url
         wait_for('Alertmanager answers', lambda: call(self.urls[0], 'status'), 30)
 
-    def post(self, alert):
+    def post(self, alert, *more):
         for url in self.urls:
-            call(url, 'alerts', [alert])
+            call(url, 'alerts', [alert, *more])
         return alert
 
     def add_silence(self, instance):
@@ -228,25 +228,31 @@ class BesideAlertmanager(Case):
 
     @soak_only
     def test_random_posts_and_silences_give_the_same_messages(self):
-        """The changes of a round come half an interval before the groups are due. No alert ends in a round in which it is silenced:
-        Alertmanager drops that end, and Kapacitor sends it later."""
-        interval, seed = 4, int(os.environ.get('KAP_SEED', 1))
+        """The changes of a round come half an interval before the groups are due. No alert ends during a silence, or in the round after it:
+        Alertmanager drops that end, and Kapacitor sends it later. Only a first occurrence begins and ends in one round: Alertmanager
+        takes a later one for the end that it has sent already."""
+        interval, seed = 8, int(os.environ.get('KAP_SEED', 1))
         self.start_both([['alertname'], ['site', 'severity'], ['...'], []], f'{interval // 2}s', f'{interval}s', ('serverA', 'serverB', 'serverC'))
         r, firing, silences, began = random.Random(seed), {}, {}, time.monotonic()
         choices = {'job': ['node', 'db'], 'site': ['ams', 'fra'], 'severity': ['warning', 'critical'], 'instance': list('abcd')}
         kinds = sorted({(r.choice(['Down', 'Full', 'Slow']), tuple((k, r.choice(v)) for k, v in choices.items() if r.random() < .7)) for _ in range(16)})
-        for nth in range(1, 41):
+        ended = set()
+        for nth in range(1, 25):
+            lasting = (ended | set(firing)) - {kind for kind in firing if dict(kind[1]).get('instance') not in silences}
             if (instance := r.choice(choices['instance'])) in silences:
                 self.end_silence(silences.pop(instance))
             elif r.random() < .4:
                 silences[instance] = self.add_silence(instance)
-            for kind in r.choices(kinds, k=r.randrange(9)):
-                if kind not in firing:
-                    firing[kind] = self.post(make_alert(kind[0], **dict(kind[1])))
-                elif r.random() < .2:
-                    self.post(firing[kind])
-                elif dict(kind[1]).get('instance') not in silences:
-                    self.post(make_end(firing.pop(kind)))
+            for _ in range(2):  # An alert may begin and end in one round, or end and begin again.
+                posts = []
+                for kind in r.sample(kinds, r.randrange(1, 6)):
+                    if kind in firing and kind not in lasting and dict(kind[1]).get('instance') not in silences and r.random() < .8:
+                        posts.append(make_end(firing.pop(kind)))
+                        ended.add(kind)
+                    else:
+                        posts.append(firing.setdefault(kind, make_alert(kind[0], **dict(kind[1]))))
+                self.post(*posts)
+            self.assertLess(time.monotonic(), began + (nth - .5) * interval, 'the machine is too busy for this comparison')
             time.sleep(max(0, began + nth * interval - time.monotonic()))
         time.sleep(interval)
         apart = self.compare_messages()

@@ -19,6 +19,7 @@ unit_tests = {
         'burst',
         'dispatch',
         'failing',
+        'group_texts',
         'sent',
         'spec',
     ],

@@ -189,6 +189,8 @@ static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct 
         data->title = ev->message;
     if (!has_text && kap_event_is_group(ev))
         add_default_text(ev, &plain);
+    else if (!has_text && kap_event_has_labels(ev)) /* Its description is no HTML. */
+        kap_buf_add(&plain, ev->details);
     if (err->msg[0])
         kap_buf_addf(&plain, "\n%s", err->msg);
     kap_buf_add(&text, data->text);
