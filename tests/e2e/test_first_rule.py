@@ -416,9 +416,9 @@ class Receivers(Page):
         self.b.sees(result)
 
     def delete(self, name, button='Delete…'):
+        time.sleep(1.1)  # The previous Delete was at the same place, and a second tap within a second does nothing.
         self.click(button)
         self.submit(f'{name} is deleted', '.ask .main')
-        time.sleep(1.1)  # The next row moves here, and a second tap within a second does nothing.
 
     def assert_focus(self, selector):
         self.b.until(f'document.activeElement.matches({json.dumps(selector)})', 20)
