@@ -7,6 +7,7 @@ import { Button, copyLink, Refusal, say, useAction, useTitle } from '../parts'
 import { go, path, place, withQuery } from '../route'
 import { call, drop, mayChange, useAnswer, useMembers } from '../server'
 import type { AlertList, Explanation, Task } from '../types'
+import { AlertingRules } from './alerting_rule'
 import { Cost, Flow, useRates } from './flow'
 import { FileNotice } from './task_file'
 import { Changes, Reason } from './why'
@@ -97,6 +98,7 @@ export function OneTask({ id }: { id: string }) {
               </div>
             )
           )}
+          {on && t.script?.includes('queryProm') && <AlertingRules task={id} />}
           <Changes task={id} field={why?.series?.field} />
           {t && (
             <details class="part" open={!why}>
