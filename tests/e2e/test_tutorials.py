@@ -23,8 +23,8 @@ from telegraf import Host  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 # A reader is slower than the server, so the test repeats commands that only read until they show the result.
-READS = re.compile(r'grep |kapacitor.* (list|why|status)\b')
-VARIES = re.compile(r'\d{4}-\d\d-\d\dT[\d:.]+Z|([0-9a-f]{4}-){7}[0-9a-f]{4}')  # times and fingerprints
+READS = re.compile(r'grep |amtool |kapacitor.* (list|why|status)\b')
+VARIES = re.compile(r'\d{4}-\d\d-\d\d[T ][\d:.]+(Z| UTC)|([0-9a-f]{4}-){7}[0-9a-f]{4}')  # times and fingerprints
 SITE = ROOT / 'docs/examples/site'
 END = 'the exit code was '
 
@@ -95,6 +95,9 @@ class Tutorials(unittest.TestCase):
 
     def test_cluster_of_three(self):
         self.follow('cluster.md')
+
+    def test_coming_from_prometheus(self):
+        self.follow('prometheus.md')
 
 
 class ExampleSite(unittest.TestCase):
