@@ -25,6 +25,11 @@ def save(path: Path, content: object) -> Path:
     return path
 
 
+def make_prometheus_command(node: int, folder: Path, config: object) -> list[str]:
+    return ['prometheus', f'--config.file={save(folder / "prometheus.yml", config)}', f'--storage.tsdb.path={folder}/tsdb',
+            f'--web.listen-address={address(node)}:9089', '--web.enable-remote-write-receiver']
+
+
 class Stack(abc.ABC):
     write: tuple[int, str]      # port and path for remote write
 
@@ -64,9 +69,7 @@ class Prometheus(WithAlertmanager):
         config = {'global': {'evaluation_interval': f'{workload.INTERVAL}s'},
                   'rule_files': [str(save(folder / 'rules.yml', workload.rule_file()))],
                   'alerting': {'alertmanagers': [{'static_configs': [{'targets': [f'{address(n)}:9093' for n in self.nodes]}]}]}}
-        return {'prometheus': ['prometheus', f'--config.file={save(folder / "prometheus.yml", config)}', f'--storage.tsdb.path={folder}/tsdb',
-                               f'--web.listen-address={address(node)}:9089', '--web.enable-remote-write-receiver',
-                               '--rules.alert.for-grace-period=1s'],
+        return {'prometheus': [*make_prometheus_command(node, folder, config), '--rules.alert.for-grace-period=1s'],
                 'alertmanager': self.alertmanager(node, folder)}
 
 
@@ -123,4 +126,25 @@ enabled = false
         return [(body['id'].split()[0], host, body['level'] != 'OK') for host in re.findall(r'instance="?(\w+)', body['id'])]
 
 
-STACKS: dict[str, type[Stack]] = {'kapacitor': Kapacitor, 'prometheus': Prometheus, 'victoria': Victoria}
+class RuleFiles(Kapacitor):
+    """The cluster evaluates the peers' rule file. Each node has a Prometheus without rules as its store."""
+    write = Prometheus.write
+
+    def programs(self, node: int, folder: Path) -> Programs:
+        programs = super().programs(node, folder)
+        (folder / 'load/rules').mkdir(parents=True, exist_ok=True)
+        save(folder / 'load/rules/bench.yml', workload.rule_file())
+        urls = [f'http://{address(n)}:9089' for n in sorted(self.nodes, key=lambda n: n != node)]
+        with open(folder / 'kapacitor.conf', 'a') as config:
+            config.write(f'[load]\nenabled = true\ndir = "{folder}/load"\n'
+                         f'[[prometheus]]\nurls = {json.dumps(urls)}\nquery-offset = "0s"\nsettle-time = "30s"\n')
+        return {'prometheus': make_prometheus_command(node, folder, {}), **programs}
+
+    def define(self) -> None:
+        self.post('/alerts/topics/alertmanager/handlers', {'id': 'hook', 'kind': 'post', 'options': {'url': HOOK}})
+
+    def notifications(self, body: Any) -> list[Notification]:
+        return super().notifications(body | {'id': body['id'].replace('{', ' ')})
+
+
+STACKS: dict[str, type[Stack]] = {'kapacitor': Kapacitor, 'rule-files': RuleFiles, 'prometheus': Prometheus, 'victoria': Victoria}
