@@ -5,8 +5,21 @@
 #include "api/http/first_admin.h"
 #include "base/actor.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "cluster/membership/cluster_api.h"
 #include "tasks/load.h"
+
+/* The error of a file may quote a secret, so only the log has it. */
+static void report_failures(const struct kap_load_options *options, const struct kap_error *err, size_t failed)
+{
+    if (err)
+        kap_problem_raise(KAP_PROBLEM_LOAD_FAILS, KAP_STR(""), "the load directory cannot be used: %s", err->msg);
+    else if (failed)
+        kap_problem_raise(KAP_PROBLEM_LOAD_FAILS, KAP_STR(""),
+                          "%zu of the files in %s cannot be loaded: the log names the causes", failed, options->dir);
+    else
+        kap_problem_end(KAP_PROBLEM_LOAD_FAILS, KAP_STR(""));
+}
 
 /* Returns the number of files that failed. */
 static size_t load_directory(const struct kap_load_options *options)
@@ -15,7 +28,9 @@ static size_t load_directory(const struct kap_load_options *options)
     struct kap_load_counts counts = { 0 };
     struct kap_error err;
     kap_actor_set(&actor);
-    if (kap_load(options, &counts, &err) != KAP_OK)
+    const enum kap_status st = kap_load(options, &counts, &err);
+    report_failures(options, st == KAP_OK ? NULL : &err, counts.failed);
+    if (st != KAP_OK)
         kap_log(KAP_LOG_ERROR, "load", "the load directory cannot be used", kap_kv_s("err", err.msg));
     else
         kap_log(counts.failed ? KAP_LOG_WARN : KAP_LOG_INFO, "load", "load directory read",

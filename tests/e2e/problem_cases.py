@@ -418,6 +418,18 @@ def kill_the_server_of_a_function(scene):
     serve()
 
 
+@case('LoadFails')
+def break_a_file_of_the_load_directory(scene):
+    file = scene.first.folder / 'load/rules/node.yml'
+    file.parent.mkdir(parents=True)
+    file.write_text('groups: [')
+    edit_config(scene.first, '[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{file.parents[1]}"')
+    scene.start()
+    yield {}
+    file.write_text('groups: []')
+    os.kill(scene.first.process.pid, signal.SIGHUP)
+
+
 @case('SideloadFails')
 def break_a_file_of_sideload(scene):
     scene.start()
