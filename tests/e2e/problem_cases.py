@@ -480,7 +480,7 @@ def name_a_missing_alert_in_a_title(scene):
     scene.define('t', RULE)
     scene.first.write('m v=2')
     yield {'of': 't', 'handler': 'hook'}
-    assert 'error calling index' in wait_for('the alert is sent', hook.all)[0].event['details']
+    assert 'm:nil is CRITICAL\ntemplate: title' in wait_for('the alert is sent', hook.all)[0].event['details']
     scene.first.write('m v=0')
 
 

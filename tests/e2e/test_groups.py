@@ -130,8 +130,10 @@ class Groups(Case):
         site, exported = self.cluster.folder / 'site', self.cluster.folder / 'exported'
         (site / 'handlers').mkdir(parents=True)
         (site / 'handlers/late.yaml').write_text(f'topic: alertmanager\nid: late\nkind: post\noptions: {{url: "{hook.url}"}}\n'
-                                                 'group: {by: [alertname], wait: 1h}\ntitle: 5m\ntext: |\n  {{ .Nope }}\n  b\n')
-        self.assertIn("can't evaluate field Nope", self.a.client('kapacitor', 'apply', str(site), check=False)[1])
+                                                 'group: {by: [alertname], wait: 1h}\ntitle: 5m\ntext: |\n  {{ .Status }}\n  b\n')
+        self.a.client('kapacitor', 'apply', str(site))
+        with self.assertRaisesRegex(Failed, "can't evaluate field ID"):
+            self.define('wrong', 'post', {'url': hook.url}, title='{{ .ID }}')
         before = self.a.get(f'{HANDLERS}/late')
         self.assertEqual((before['group'], before['title']), ({'by': ['alertname'], 'wait': 3600 * 10**9, 'interval': 300 * 10**9}, '5m'))
         self.a.client('kapacitor', 'export', str(exported))

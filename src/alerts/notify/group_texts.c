@@ -72,9 +72,14 @@ enum kap_status kap_handler_try_texts(const struct kap_handler *h, struct kap_er
     const struct kap_event *const alerts[] = { &alert };
     const struct kap_handler_env env = { .console_url = name, .links.handler = h->id };
     const struct kap_tvalue dot = kap_t_struct(kap_group_data_new(alerts, 1, &env, arena)->dot);
-    if (h->title)
-        KAP_TRY(kap_template_render(h->title, dot, arena, &out, err));
-    return h->text ? kap_template_render(h->text, dot, arena, &out, err) : KAP_OK;
+    const struct kap_template *const both[] = { h->title, h->text };
+    struct kap_error why;
+    for (size_t i = 0; i < KAP_COUNT(both); i++) /* Other errors may be due to the imagined alert. */
+        if (both[i] && kap_template_render(both[i], dot, arena, &out, &why) != KAP_OK &&
+            strstr(why.msg, "can't evaluate field"))
+            return kap_fail(err, KAP_EINVAL,
+                            "%s; it has Alertmanager's data, such as .Status, .Alerts and .CommonLabels", why.msg);
+    return KAP_OK;
 }
 
 /* --- the default text --- */
@@ -191,6 +196,8 @@ static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct 
         add_default_text(ev, &plain);
     else if (!has_text && kap_event_has_labels(ev)) /* Its description is no HTML. */
         kap_buf_add(&plain, ev->details);
+    if (err->msg[0] && !has_text && !kap_event_is_group(ev))
+        kap_buf_addf(&plain, "%s%.*s is %s", plain.n ? "\n" : "", KAP_STR_ARG(ev->id), kap_level_name(ev->level));
     if (err->msg[0])
         kap_buf_addf(&plain, "\n%s", err->msg);
     kap_buf_add(&text, data->text);

@@ -3,6 +3,7 @@
 
 #include "alerts/notify/destination.h"
 #include "alerts/notify/event_template.h"
+#include "alerts/notify/group_texts.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
@@ -80,7 +81,9 @@ enum kap_status kap_topics_check_handler(struct kap_topics *ts, const struct kap
 {
     struct kap_handler *h;
     KAP_TRY(instance(ts, spec, &h, err));
-    const enum kap_status status = kap_options_check(h->type, h->options, err);
+    enum kap_status status = kap_options_check(h->type, h->options, err);
+    if (status == KAP_OK)
+        status = kap_handler_try_texts(h, err);
     kap_handler_unref(h);
     KAP_TRY(status);
     bool taken = false;

@@ -126,12 +126,11 @@ static void check_options(struct validation *v, const struct kap_handler *h)
         validation_find_handlers(v, targets.v[i]);
 }
 
-/* Other errors of a template, such as an index out of range, may be due to the imagined alert. */
 static void check_group(struct validation *v, const struct kap_handler *h)
 {
     struct kap_error err;
-    if (kap_handler_try_texts(h, &err) != KAP_OK && strstr(err.msg, "can't evaluate field"))
-        validation_warn(v, "invalid", "%s", err.msg);
+    if (kap_handler_try_texts(h, &err) != KAP_OK)
+        validation_refuse(v, "invalid", err.msg);
     if (h->rules.repeat_ns && h->rules.repeat_ns < h->rules.group.interval_ns)
         validation_warn(v, "invalid", "repeat: it is shorter than the group's interval, which counts instead");
 }
