@@ -138,7 +138,8 @@ static void done(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t 
 static void define(struct rig *r, const char *id, const char *kind, int port, int wait_ms)
 {
     struct kap_handler_spec spec = { (char *)(uintptr_t) "t", (char *)(uintptr_t)id, (char *)(uintptr_t)kind,
-                                     (char *)(uintptr_t) "", json_pack("{s:i,s:i}", "port", port, "wait", wait_ms) };
+                                     (char *)(uintptr_t) "",
+                                     .options = json_pack("{s:i,s:i}", "port", port, "wait", wait_ms) };
     struct kap_error err;
     assert_int_equal(kap_topics_put_handler(r->topics, &spec, &err), KAP_OK);
     json_decref(spec.options);
@@ -508,7 +509,7 @@ TEST(rate_limit)
                                      (char *)(uintptr_t) "h",
                                      (char *)(uintptr_t) "http",
                                      (char *)(uintptr_t) "",
-                                     json_pack("{s:i,s:i}", "port", s->port, "wait", 0),
+                                     .options = json_pack("{s:i,s:i}", "port", s->port, "wait", 0),
                                      .rate_limit = 10,
                                      .concurrency = 1 };
     struct kap_error err;
