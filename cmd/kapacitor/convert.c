@@ -17,7 +17,8 @@ static const char differences[] =
     "Differences from Alertmanager:\n"
     "  - Default texts are Kapacitor's, and .Receiver is the ID of the handler.\n"
     "  - Pagers get recoveries during a silence or an inhibition, other handlers after it.\n"
-    "  - The urgency of a page follows from the label severity.\n"
+    "  - By default the urgency of a page follows from the label severity.\n"
+    "  - Incidents get new keys: close those that Alertmanager has opened by hand.\n"
     "  - match reads an annotation if no label has that name.\n"
     "  - A posted label topic selects that topic, if it has handlers.\n"
     "  - alert_relabel_configs of prometheus.yml do not apply to rule files.\n";

@@ -355,6 +355,27 @@ static const struct key_mapping pagerduty_keys[] = {
     { 0 },
 };
 
+static void convert_pagerduty_payload(struct destination *d)
+{
+    static const struct key_mapping keys[] = {
+        { "severity", TO_OPTIONS, "severity", KEY_TEMPLATE }, { "source", TO_OPTIONS, "source", KEY_TEMPLATE },
+        { "class", TO_OPTIONS, "class", KEY_TEMPLATE },       { "component", TO_OPTIONS, "component", KEY_TEMPLATE },
+        { "group", TO_OPTIONS, "group", KEY_TEMPLATE },       { 0 },
+    };
+    json_t *details = json_object();
+    convert_keys(d, d->node, keys, NULL);
+    for (struct node *n = node_take_first(d->cv, d->node, "details", NODE_MAP); n; n = n->next) {
+        node_use_all(n);
+        if (n->kind > NODE_TEXT)
+            convert_report_loss(d->cv, n, "only details that are texts are converted; pages lack this one");
+        else
+            json_object_set_new(details, n->key, convert_text(d->cv, n, n->text, false));
+    }
+    if (json_object_size(details))
+        json_object_set(d->to[TO_OPTIONS], "details", details);
+    json_decref(details);
+}
+
 /* With a service key Alertmanager uses version 1 of the API, whatever `url` says. */
 static void convert_pagerduty(struct destination *d)
 {
@@ -369,6 +390,7 @@ static void convert_pagerduty(struct destination *d)
         json_object_del(d->to[TO_SECTION], "url");
         return;
     }
+    convert_pagerduty_payload(d);
     for (struct node *n = node_take_first(d->cv, d->node, "links", NODE_LIST); n; n = n->next) {
         json_t *link = json_object();
         convert_keys(d, node_use(d->cv, n, NODE_MAP), keys, link);

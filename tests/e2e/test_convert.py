@@ -341,16 +341,23 @@ class Peer(Converting):
         hook = {'url': urllib.parse.urljoin(endpoint.url, '/hook'), 'http_config': {'basic_auth': {'username': 'ann', 'password_file': 'password'}}}
         letter = {'to': '{{ .CommonLabels.team }}@example.org, b@example.org', 'from': 'a@example.org', 'smarthost': f'127.0.0.1:{port}',
                   'headers': {'Subject': '{{ template "__subject" . }}'}, 'html': '<b>{{ .CommonAnnotations.summary }}</b>', 'require_tls': False}
+        page = {'url': urllib.parse.urljoin(endpoint.url, '/page'), 'routing_key': 'k', 'severity': '{{ if .Alerts.Firing }}warning{{ end }}',
+                'source': '{{ .CommonLabels.host | toUpper }}', 'class': 'c', 'component': '{{ .Status }}', 'group': 'g',
+                'details': {'text': '{{ template "line" index .Alerts 0 }}', 'all': '{{ template "pagerduty.default.instances" .Alerts.Firing }}'}}
         self.convert(json.dumps({'templates': ['*.tmpl'], 'route': {'receiver': 'a', 'group_by': ['team'], 'group_wait': '0s'},
-                                 'receivers': [{'name': 'a', 'slack_configs': [slack], 'webhook_configs': [hook], 'email_configs': [letter]}]}))
+                                 'receivers': [{'name': 'a', 'slack_configs': [slack], 'webhook_configs': [hook], 'email_configs': [letter],
+                                                'pagerduty_configs': [page]}]}))
         self.assertNotIn('never', self.read_site()['handlers/a']['text'])
         self.apply()
         for url in self.start_alertmanager(), self.member.url + '/api/v2/alerts':
             call(url, [{'labels': {'alertname': 'Disk', 'team': 'db', 'host': 'a'}, 'annotations': {'summary': 'is "full"', 'runbook': URL + '?a=b'}}])
-        wait_for('all is sent', lambda: len(requests) == 4 and len(self.mails) >= 2, 60)
+        wait_for('all is sent', lambda: len(requests) == 6 and len(self.mails) >= 2, 60)
         theirs, ours = (json.loads(requests['/slack', is_peer].body) for is_peer in (True, False))
         for key in 'channel', 'icon_url', 'title', 'title_link', 'text', 'pretext', 'color', 'footer', 'fallback', 'fields', 'actions':
             self.assertEqual((ours | ours['attachments'][0])[key], (theirs | theirs['attachments'][0])[key], key)
+        theirs, ours = (json.loads(requests['/page', is_peer].body)['payload'] for is_peer in (True, False))
+        for key in 'severity', 'source', 'class', 'component', 'group', *page['details']:
+            self.assertEqual((ours | ours['custom_details'])[key], (theirs | theirs['custom_details'])[key], key)
         self.assertEqual(*(requests['/hook', is_peer].headers['Authorization'] for is_peer in (True, False)))
         for recipients, message in self.mails:
             self.assertEqual((recipients, message['Subject']), (['db@example.org', 'b@example.org'], '[FIRING:1] db (Disk a)'))

@@ -15,6 +15,8 @@ struct link {
 
 struct options {
     struct kap_str routing_key;
+    struct kap_str severity, source, class, component, group; /* templates */
+    struct kap_pairs details;
     struct link *links;
     size_t nlinks;
 };
@@ -45,6 +47,9 @@ static enum kap_status option(void *options, struct kap_arena *arena, const char
                               struct kap_error *err)
 {
     static const char *const names[] = { "href", "text", NULL };
+    if (strcasecmp(key, "details") == 0)
+        return json_is_object(value) ? kap_pairs_option(&((struct options *)options)->details, arena, value)
+                                     : kap_fail(err, KAP_EINVAL, "details must be a map of names and texts");
     if (strcasecmp(key, "links") != 0)
         return KAP_ENOTFOUND;
     if (!json_is_array(value))
@@ -65,6 +70,13 @@ static const struct kap_prop props[] = {
       .set = set_link,
       .signature = "(url string, text ...string)",
       .doc = "Adds a link to the incident; both are templates." },
+    KAP_TEMPLATE(STRING, severity, NULL, "severity",
+                 "critical, error, warning or info. Otherwise it follows from the level."),
+    KAP_TEMPLATE(STRING, source, NULL, "source", "The affected system. Default: the tag host."),
+    KAP_TEMPLATE(STRING, class, NULL, "class", "The type of the event. Default: the task."),
+    KAP_TEMPLATE(STRING, component, NULL, "component", "The affected part of the source."),
+    KAP_TEMPLATE(STRING, group, NULL, "group", "The group of that component."),
+    KAP_TEMPLATE_PAIRS(details, NULL, "details", "Custom details by name; texts are templates."),
     KAP_PROPS_END,
 };
 
@@ -94,7 +106,7 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
         KAP_TRY(kap_event_render_check("href", o->links[i].href, err));
         KAP_TRY(kap_event_render_check("text", o->links[i].text, err));
     }
-    return KAP_OK;
+    return kap_templates_check(options, props, err);
 }
 
 static void write_link(struct kap_json *j, struct kap_str href, struct kap_str text)
@@ -129,28 +141,70 @@ static enum kap_status write_links(struct kap_json *j, const struct options *o, 
     return KAP_OK;
 }
 
-static void write_payload(struct kap_json *j, const struct kap_event *ev, struct kap_str data, struct kap_arena *arena)
+/* A template that fails gives its error as text, so that the page is still sent. */
+static struct kap_str render_field(const char *name, struct kap_str text, const struct kap_event *ev,
+                                   const struct kap_handler_env *env, struct kap_arena *arena)
 {
-    static const char *const severities[] = { "info", "info", "warning", "critical" };
+    struct kap_error err;
+    struct kap_str result = KAP_STR("");
+    if (text.n && kap_event_render(name, text, ev, env, arena, &result, &err) != KAP_OK)
+        result = kap_arena_str(arena, kap_str(err.msg));
+    return kap_cut_bytes(result, TEXT_BYTES, arena);
+}
+
+/* The service refuses an event with another severity. */
+static const char *choose_severity(struct kap_str wanted, enum kap_level level)
+{
+    static const char *const severities[] = { "info", "info", "warning", "critical",
+                                              "error" }; /* the first four by level */
+    for (size_t i = 0; i < KAP_COUNT(severities); i++)
+        if (kap_str_is_nocase(kap_str_trim(wanted), severities[i]))
+            return severities[i];
+    return severities[level];
+}
+
+static void write_details(struct kap_json *j, const struct kap_pairs *own, const struct kap_event *ev,
+                          const struct kap_handler_env *env, struct kap_str data, struct kap_arena *arena)
+{
+    bool has_result = false, has_text = false;
+    kap_json_key(j, "custom_details");
+    kap_json_object(j);
+    for (size_t i = 0; i < own->n; i++) {
+        struct kap_pair pair = own->v[i];
+        has_result |= kap_str_is(pair.key, "result");
+        has_text |= kap_str_is(pair.key, "text");
+        if (pair.value.type == KAP_STRING && !pair.is_json)
+            pair.value.s = render_field("details", pair.value.s, ev, env, arena);
+        kap_json_keyn(j, pair.key);
+        kap_pair_json(&pair, j);
+    }
+    if (!has_result) {
+        kap_json_key(j, "result");
+        kap_json_raw(j, data);
+    }
+    if (!has_text && ev->group_data && ev->details.n) /* the `text` of the handler */
+        kap_json_member_str(j, "text", kap_cut_bytes(ev->details, TEXT_BYTES, arena));
+    kap_json_object_end(j);
+}
+
+static void write_payload(struct kap_json *j, const struct options *o, const struct kap_event *ev,
+                          const struct kap_handler_env *env, struct kap_str data, struct kap_arena *arena)
+{
     const struct kap_str *host = kap_tags_get(ev->tags, kap_sym_c("host"));
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     kap_time_format(&time, ev->time_ns, KAP_STR("2006-01-02T15:04:05.000000000Z07:00"));
     kap_json_key(j, "payload");
     kap_json_object(j);
     kap_json_member_str(j, "summary", kap_cut(ev->message, SUMMARY_CHARS, arena));
-    kap_json_member_str(j, "source", host ? *host : KAP_STR("unknown"));
-    kap_json_member_str(j, "severity", kap_str(severities[ev->level]));
+    kap_json_member_str(j, "source",
+                        kap_or(render_field("source", o->source, ev, env, arena), host ? *host : KAP_STR("unknown")));
+    kap_json_member_str(j, "severity",
+                        kap_str(choose_severity(render_field("severity", o->severity, ev, env, arena), ev->level)));
     kap_json_member_str(j, "timestamp", kap_buf_str(&time));
-    kap_json_member_str(j, "class", ev->task);
-    kap_json_member_str(j, "component", KAP_STR(""));
-    kap_json_member_str(j, "group", KAP_STR(""));
-    kap_json_key(j, "custom_details");
-    kap_json_object(j);
-    kap_json_key(j, "result");
-    kap_json_raw(j, data);
-    if (ev->group_data && ev->details.n) /* the `text` of the handler */
-        kap_json_member_str(j, "text", kap_cut_bytes(ev->details, TEXT_BYTES, arena));
-    kap_json_object_end(j);
+    kap_json_member_str(j, "class", kap_or(render_field("class", o->class, ev, env, arena), ev->task));
+    kap_json_member_str(j, "component", render_field("component", o->component, ev, env, arena));
+    kap_json_member_str(j, "group", render_field("group", o->group, ev, env, arena));
+    write_details(j, &o->details, ev, env, data, arena);
     kap_json_object_end(j);
 }
 
@@ -172,7 +226,7 @@ static enum kap_status build_with(const void *options, const struct kap_handler_
     } else {
         kap_json_member_str(j, "event_action", KAP_STR("trigger"));
         kap_json_member_str(j, "dedup_key", key);
-        write_payload(j, ev, data, arena);
+        write_payload(j, o, ev, env, data, arena);
         kap_json_key(j, "images");
         kap_json_null(j);
         KAP_TRY(write_links(j, o, &links, ev, env, arena, err));
