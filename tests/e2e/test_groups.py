@@ -99,6 +99,15 @@ class Groups(Case):
         wait_for('the incident is closed', lambda: pager.all()[-1].event['event_action'] == 'resolve', 60)
         self.assertEqual({d.event['dedup_key'] for d in pager.all()}, {page['dedup_key']})
 
+    def test_a_page_has_the_description_and_survives_failed_options(self):
+        pager, alert = self.open_sink(), make_alert('Down', instance='a')
+        self.start_members(config=f'[pagerduty2]\nenabled = true\nurl = "{pager.url}"\nrouting-key = "k"\n')
+        self.define('pager', 'pagerduty2', {'severity': 'page', 'details': {'a': '{{ index .Alerts 5 }}'}}, group={'by': ['alertname'], 'wait': 0})
+        call(self.a.url, 'alerts', [alert | {'annotations': {'summary': 'a is down', 'runbook_url': 'http://wiki/', 'description': 'No ping.'}}])
+        payload = self.wait_for_message(pager, 1)['payload']
+        self.assertEqual((payload['severity'], payload['custom_details']['text']), ('critical', 'CRITICAL: a is down\nNo ping.\nhttp://wiki/'))
+        self.assertIn('out of range', payload['custom_details']['a'])
+
     def test_a_message_survives_a_restart_and_a_refusal(self):
         hook = self.open_sink()
         self.start_members()

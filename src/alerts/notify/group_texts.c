@@ -10,6 +10,8 @@ enum {
     TITLE_BYTES = 4096,
     LINES = 20,       /* alerts in the default text */
     LINE_BYTES = 300, /* of the message in such a line */
+    DESCRIBED = 3,    /* A larger group has descriptions only in mail. */
+    DESCRIPTION_BYTES = 1000,
 };
 
 /* How a kind of handler shows the texts. Each handler cuts them further to the limits of its service. */
@@ -89,12 +91,17 @@ static bool is_in_text(struct kap_str text, struct kap_str part)
     return text.n && memmem(text.p, text.n, part.p, part.n);
 }
 
+static bool has_task_labels(const struct kap_grouped_alert *a)
+{
+    return kap_tags_get(a->labels, kap_sym_c("topic")) && kap_tags_get(a->labels, kap_sym_c("id"));
+}
+
 /* "CRITICAL: Disk is full (instance=db1)", with the labels that neither the message nor the title has. */
 static void add_line(const struct kap_event *group, const struct kap_grouped_alert *a, struct kap_buf *out)
 {
     const struct kap_str message = kap_utf8_cut(a->message, LINE_BYTES);
     const char *level = a->level == KAP_LEVEL_OK ? "Resolved" : kap_level_name(a->level);
-    const bool is_of_task = kap_tags_get(a->labels, kap_sym_c("topic")) && kap_tags_get(a->labels, kap_sym_c("id"));
+    const bool is_of_task = has_task_labels(a);
     size_t n = 0;
     if (!is_in_text(message, kap_str(level)))
         kap_buf_addf(out, "%s: ", level);
@@ -111,8 +118,21 @@ static void add_line(const struct kap_event *group, const struct kap_grouped_ale
         kap_buf_addc(out, ')');
 }
 
+/* Values are whole or left out, as in add_line(). */
+static void add_description(const struct kap_grouped_alert *a, bool is_mail, struct kap_buf *out)
+{
+    static const char *const names[] = { "description", "runbook_url" };
+    for (size_t k = 0; k < KAP_COUNT(names); k++)
+        for (size_t i = 0; i < a->nannotations; i++) {
+            const struct kap_str text = a->values[i].s;
+            const bool is_shown = text.n <= LINE_BYTES && kap_str_eq(text, a->message);
+            if (kap_str_is(a->names[i], names[k]) && text.n && !is_shown && (is_mail || text.n <= DESCRIPTION_BYTES))
+                kap_buf_addf(out, "\n%.*s", KAP_STR_ARG(text));
+        }
+}
+
 /* The worst alerts come first. */
-static void add_default_text(const struct kap_event *group, struct kap_buf *out)
+static void add_default_text(const struct kap_event *group, bool is_mail, struct kap_buf *out)
 {
     size_t n = 0;
     for (int level = KAP_LEVEL_CRITICAL; level >= KAP_LEVEL_OK; level--)
@@ -123,6 +143,9 @@ static void add_default_text(const struct kap_event *group, struct kap_buf *out)
             if (n++)
                 kap_buf_addc(out, '\n');
             add_line(group, &a, out);
+            /* The description of a TICKscript's alert is HTML. */
+            if (level != KAP_LEVEL_OK && !has_task_labels(&a) && (is_mail || group->nrows <= DESCRIBED))
+                add_description(&a, is_mail, out);
         }
     const size_t left = group->nrows + kap_group_count_omitted(group) - n;
     if (left)
@@ -193,7 +216,7 @@ static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct 
     if (!render_text(h->title, ev, TITLE_BYTES, &data->title, err) && (!has_text || !form.joins))
         data->title = ev->message;
     if (!has_text && kap_event_is_group(ev))
-        add_default_text(ev, &plain);
+        add_default_text(ev, form.is_html, &plain);
     else if (!has_text && kap_event_has_labels(ev)) /* Its description is no HTML. */
         kap_buf_add(&plain, ev->details);
     if (err->msg[0] && !has_text && !kap_event_is_group(ev))
