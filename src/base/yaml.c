@@ -306,6 +306,8 @@ static enum kap_status check_remark(const struct reader *r, const yaml_event_t *
 /* Keys are texts: the `n` and `y` of YAML 1.1 are no booleans here. */
 static enum kap_status read_member(struct reader *r, const yaml_event_t *name, int depth, json_t *into)
 {
+    if (name->type == YAML_MAPPING_START_EVENT && name->data.mapping_start.style == YAML_FLOW_MAPPING_STYLE)
+        return fail_at(r, &name->start_mark, "a text that begins with {{ needs quotes");
     if (name->type != YAML_SCALAR_EVENT)
         return fail_at(r, &name->start_mark, "a key must be a plain text");
     const char *key = (const char *)name->data.scalar.value;

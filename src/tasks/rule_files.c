@@ -157,6 +157,9 @@ static enum kap_status check_expression(const struct reader *r, const char *s)
 {
     KAP_AUTO_BUF struct kap_buf expected = { 0 };
     bool reads_alerts = false;
+    if (kap_str_is(kap_str_trim(kap_str(s)), "vector(1)"))
+        add_warning(r, "expr: this alert also fires while the store is down; for a dead man's switch, use [heartbeat]",
+                    true);
     for (size_t n; *s; s += n) {
         n = measure_token(s);
         if (n == 0)

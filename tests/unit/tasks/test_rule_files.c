@@ -54,6 +54,9 @@ TEST(what_is_not_carried_over_is_named)
                 "f.A; 7: annotation a: the function query returns no series here");
     expect_file(GROUP "  - {alert: A, expr: count(ALERTS)}\n  - {alert: B, expr: 'MY_ALERTS{a=\"ALERTS\\\"(\"} # )'}\n",
                 "f.A f.B; 4: expr: the series ALERTS exist only for rules that Prometheus evaluates");
+    expect_file(
+        GROUP "  - {alert: A, expr: vector(1)}\n  - {alert: B, expr: up or vector(1)}\n",
+        "f.A f.B; 4: expr: this alert also fires while the store is down; for a dead man's switch, use [heartbeat]");
     expect_file(RULE "---\nkind: ConfigMap\n", "f.A; 7: a ConfigMap is not read, only a PrometheusRule");
 }
 
@@ -67,6 +70,7 @@ TEST(a_mistake_refuses_the_file_with_its_line)
                 "d/f.yml:7: label a: template: __alert_A:1: undefined variable \"$x\"");
     expect_file(RULE "    labels:\n      a: '{{ query \"up\" }}'\n",
                 "d/f.yml:7: label a: the function query is not supported; join the label in expr");
+    expect_file(RULE "    labels:\n      a: {{ $value }}\n", "d/f.yml:7: a text that begins with {{ needs quotes");
     expect_file(RULE "    record: r\n", "d/f.yml:4: a recording rule cannot have the key \"alert\"");
     expect_file(RULE "  - alert: B\n", "d/f.yml:6: expr is missing or empty");
     expect_file(RULE "  - alert: B\n    expr: sum(rate(a[1m])\n", "d/f.yml:7: expr: a closing ) is missing");
