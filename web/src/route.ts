@@ -23,7 +23,8 @@ const here = (): string => location.pathname.slice(ROOT.length)
 export const at = (member: string): string => `${location.protocol}//${member}${here()}${location.search}${location.hash}`
 
 function read(): Place {
-  const parts = here().split('/').slice(1)
+  // Templates from Alertmanager link to its form.
+  const parts = (/^#(\/silences\/new)/.exec(location.hash)?.[1] ?? here()).split('/').slice(1)
   return { path: parts.map(decode), query: new URLSearchParams(location.search) }
 }
 

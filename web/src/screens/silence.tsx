@@ -8,7 +8,7 @@ import { Button, copy, Key, Mark, moveFocus, Narrow, Refusal, Row, Section, say,
 import { cameFrom, go, place } from '../route'
 import { call, drop, mayRespond, me, useAnswer } from '../server'
 import { myName } from '../take'
-import { addTo, conditions, describe, parse, show, type Term, termsIn, termsOfOne } from '../terms'
+import { addTo, conditions, describe, literal, parse, show, type Term, tagName, termsIn, termsOfOne } from '../terms'
 import { type AlertList, type AlertRow, type Level, type Preview, SILENCES, type Silence, type SilenceList } from '../types'
 
 const HOUR = 3_600_000
@@ -168,12 +168,22 @@ function Windows({ when, set }: { when: string; set: (when: string) => void }) {
   )
 }
 
+/* The terms of Alertmanager's address, #/silences/new?filter={alertname="Down", job=~"db.*"} */
+function readFilter(hash: string): Term[] {
+  const filter = new URLSearchParams(hash.slice(hash.indexOf('?'))).get('filter') ?? ''
+  const matchers = [...filter.matchAll(/([^\s{,=!]+)\s*(=~|!~|!=|=)\s*(?:"((?:\\.|[^"\\])*)"|([^,}]*))/g)]
+  return matchers.map(([, label = '', op = '=', quoted, bare = '']) => {
+    const value = quoted?.replace(/\\(["\\])/g, '$1') ?? bare.trim()
+    return { name: label === 'alertname' ? 'task' : tagName(label), op: op as Term['op'], value: op[1] === '~' ? value : literal(value) }
+  })
+}
+
 export function NewSilence() {
   const { query } = place.use()
   const about = query.get('about') ?? ''
   const from = query.get('from') ?? ''
   const wider = parse(query.get('wider') ?? '')
-  const [terms, setTerms] = useState<Term[]>(() => termsIn(query))
+  const [terms, setTerms] = useState<Term[]>(() => [...termsIn(query), ...readFilter(location.hash)])
   const [levels, setLevels] = useState<Level[]>(() =>
     LEVELS.filter((l) => !query.has('level') || query.get('level')?.toUpperCase().split(',').includes(l))
   )
