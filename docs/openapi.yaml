@@ -688,6 +688,7 @@ paths:
                 inhibitions: {type: object}
                 people: {type: object}
                 schedules: {type: object}
+                expressions: {type: object, description: PromQL by the IDs of tasks. The default store checks it; this needs the permission api.}
                 complete: {type: array, items: {type: string}, description: Kinds of which no other definitions will exist.}
                 configures: {type: array, items: {type: string}, description: Sections of the configuration that will change.}
       responses:

@@ -166,6 +166,8 @@ static void apply_one(struct kap_client *c, const struct definition *d, const st
     KAP_AUTO_FREE char *file = r->files && d->kind == DEFINITION_TASK ? kap_task_file_shorten_path(d->path) : NULL;
     if (d->error) {
         report_broken(r, d, d->error);
+    } else if (d->is_held) {
+        r->unchanged += had != NULL;
     } else if (had && secrets_compare_definitions(d, had, "      ", &why)) {
         r->unchanged++;
         if (file && !kap_str_is(kap_json_get_str(r->files, d->id), file))
@@ -216,6 +218,8 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
 {
     struct kap_error err;
     if (definitions_find(wanted, d->kind, d->id) || has_failed(r, d))
+        return;
+    if (rules_has_generated(d) && rules_have_error(wanted)) /* The refused file may have it. */
         return;
     const bool is_complete = rules_has_generated(d) ? rules_are_complete(wanted)
                                                     : wanted->has_folder[d->kind] && !wanted->ignored[d->kind];
@@ -311,6 +315,25 @@ static void validate(struct kap_client *c, const struct definitions *wanted, str
     json_decref(proposal);
 }
 
+/* The server would accept invalid PromQL in place of a rule that works. */
+static void check_expressions(struct kap_client *c, const struct definitions *wanted, const struct definitions *had,
+                              struct apply_run *r)
+{
+    json_t *findings = rules_check_expressions(c, wanted, had), *finding;
+    size_t i;
+    json_array_foreach(findings, i, finding)
+    {
+        struct definition *d = findings_find_subject(wanted, finding);
+        if (finding_is_error(finding) && d && d->is_rule && !d->error) {
+            rules_refuse_file(wanted, d, kap_json_get_cstr(finding, "message"));
+        } else {
+            finding_print(finding, NULL, "warning");
+            json_array_append(r->warnings, finding);
+        }
+    }
+    json_decref(findings);
+}
+
 static int finish_json(const struct apply_run *r)
 {
     const bool changes = r->n[APPLY_ADDED] + r->n[APPLY_CHANGED] + r->n[APPLY_REMOVED] > 0;
@@ -383,6 +406,7 @@ static int apply(struct kap_client *c, const struct kap_command *self, char **ar
     apply_access(c, dir, &r); /* tasks may need the configuration */
     check_layout(dir, &wanted, &r);
     validate(c, &wanted, &r);
+    check_expressions(c, &wanted, &had, &r);
     apply_silences(c, &wanted, &had, &r);
     for (size_t i = 0; i < wanted.n; i++) /* A new handler is sent the open alerts that are not inhibited. */
         if (wanted.v[i].kind == DEFINITION_INHIBITION)

@@ -39,6 +39,7 @@ struct definition {
     json_t *body; /* as the API takes it, without the ID; NULL: the file is broken, error says how */
     char *error;
     bool is_rule;    /* a task of a rule file; its path is FILE:LINE */
+    bool is_held;    /* It is not applied, because the store refuses another rule of its file. */
     json_t *written; /* the body with its references to secrets (secrets.h); NULL: it has none */
 };
 

@@ -8,6 +8,7 @@
 #include "lang/lambda/regex.h"
 #include "server/registry.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -76,12 +77,17 @@ bool rules_has_generated(const struct definition *d)
     return d->kind == DEFINITION_TASK && kap_rule_script_is_generated(kap_json_get_str(d->body, "script"));
 }
 
-bool rules_are_complete(const struct definitions *all)
+bool rules_have_error(const struct definitions *all)
 {
     for (size_t i = 0; i < all->n; i++)
         if (all->v[i].is_rule && all->v[i].error)
-            return false;
-    return all->rules.has_folder && !all->rules.ignored;
+            return true;
+    return false;
+}
+
+bool rules_are_complete(const struct definitions *all)
+{
+    return !rules_have_error(all) && all->rules.has_folder && !all->rules.ignored;
 }
 
 void rules_shorten_findings(const struct definitions *all, json_t *findings)
@@ -101,6 +107,45 @@ void rules_shorten_findings(const struct definitions *all, json_t *findings)
             json_object_set_new(seen, message, json_true());
     }
     json_decref(seen);
+}
+
+/* --- the store's check --- */
+
+/* NULL: it is no rule. */
+static json_t *copy_expression(const struct definition *d)
+{
+    json_t *rule = d ? kap_rule_script_read(kap_json_get_str(d->body, "script"), &kap_client_registry) : NULL;
+    json_t *text = json_incref(json_object_get(json_object_get(rule, "rule"), "expr"));
+    json_decref(rule);
+    return text;
+}
+
+json_t *rules_check_expressions(struct kap_client *c, const struct definitions *all, const struct definitions *server)
+{
+    json_t *expressions = json_object(), *proposal = json_pack("{s:o}", "expressions", expressions);
+    for (size_t i = 0; i < all->n; i++) {
+        const struct definition *d = &all->v[i];
+        if (!d->is_rule || d->error)
+            continue;
+        json_t *text = copy_expression(d), *former = copy_expression(definitions_find(server, d->kind, d->id));
+        if (text && !json_equal(text, former))
+            json_object_set(expressions, d->id, text);
+        json_decref(text);
+        json_decref(former);
+    }
+    json_t *findings = json_object_size(expressions) ? findings_fetch(c, proposal) : NULL;
+    json_decref(proposal);
+    return findings;
+}
+
+void rules_refuse_file(const struct definitions *all, struct definition *rule, const char *message)
+{
+    const char *colon = strrchr(rule->path, ':');
+    assert(colon && !rule->error);
+    rule->error = kap_strdup(message);
+    for (size_t i = 0; i < all->n; i++)
+        all->v[i].is_held |= all->v[i].is_rule &&
+                             strncmp(all->v[i].path, rule->path, (size_t)(colon - rule->path) + 1) == 0;
 }
 
 /* --- exporting --- */

@@ -15,6 +15,7 @@ import subprocess
 import sys
 import unittest
 import urllib.parse
+import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
@@ -72,7 +73,7 @@ class Files(Site):
         self.assertIn('a.yml:16: warning: recording rules must stay in Prometheus: job:up', self.run_client('check', '-strict', self.file))
         plan = self.run_client('apply', '-plan', self.site)
         self.assertEqual((plan.count('+ task'), plan.count('has no handler'), self.list_tasks()), (3, 1, ['other']))
-        self.run_client('apply', '-prune', self.site)
+        self.assertEqual(self.run_client('apply', '-prune', self.site).count('warning: the store has not checked'), 1)
         self.assertEqual(self.list_tasks(), [*IDS, 'other'])
 
         copy, before = self.folder / 'copy', self.file.read_bytes()
@@ -86,13 +87,27 @@ class Files(Site):
 
         self.file.write_text(RULES.replace('1h30m', 'soon').replace('Full', 'Empty'))
         self.assertIn('a.yml:11: error: for: not a valid duration', self.run_client('check', self.site, code=1))
-        self.assertIn('a.yml:11: for: not a valid duration', self.run_client('apply', '-prune', self.site, code=3))
+        output = self.run_client('apply', '-prune', self.site, code=3)
+        self.assertIn('a.yml:11: for: not a valid duration', output)
+        self.assertNotIn('a.Down.info: is not in the directory', output)
         self.file.parent.rename(self.folder / 'away')
         self.run_client('apply', '-prune', self.site)
         self.assertEqual(self.list_tasks(), [*IDS, 'other'])
         self.file.parent.mkdir()
         self.file.write_text(RULES.replace('C:', 'D:').replace('Full', 'Empty'))
         self.assertIn('1 added, 2 changed, 1 removed, 1 unchanged', self.run_client('apply', '-prune', self.site))
+
+    def test_invalid_promql_refuses_its_file(self):
+        self.store.start().wait_for_series('vector(1)', 1)
+        self.member.start()
+        self.file.write_text(RULES)
+        self.run_client('apply', self.site)
+        self.file.write_text(RULES.replace('up == 0', 'up = 0').replace('Full', 'Empty'))
+        self.file.with_name('b.yml').write_text(RULES.split('---')[1])
+        for flag in '-plan', '-prune':
+            self.assertRegex(self.run_client('apply', flag, self.site, code=3), r'a\.yml:11: expr: the store refuses it: .*parse error')
+        self.assertEqual(self.list_tasks(), [*IDS, 'b.Full'])
+        self.assertIn('up == 0', self.member.get('/tasks/a.Down.info')['script'])
 
     def test_the_load_directory(self):
         def save_and_reload(name, text):
@@ -250,6 +265,14 @@ class Console(Site):
         browser.sees('The latest evaluation has failed', '1 pending', seconds=30)
         if shots := os.environ.get('SHOTS'):
             browser.shot(f'{shots}/alerting-rule.png')
+
+        # The silence button of an Alertmanager template.
+        labels = {'alertname': 'Down', 'severity': 'page', 'path': 'a, *'}
+        alerts = [{'labels': labels | other} for other in ({}, {'alertname': 'Up'}, {'severity': 'info'}, {'path': 'a, b'})]
+        request = urllib.request.Request(f'{self.member.url}/api/v2/alerts', json.dumps(alerts).encode(), {'Content-Type': 'application/json'})
+        urllib.request.urlopen(request, timeout=60).close()
+        browser.open(f'{self.member.url}/#/silences/new?filter=' + urllib.parse.quote('{alertname="Down", severity=page,path="a, *"}'))
+        browser.sees('1 open alert would be silent', seconds=30)
 
 
 if __name__ == '__main__':

@@ -5,6 +5,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "config/definitions/overrides.h"
+#include "net/prometheus/client.h"
 #include "tasks/task.h"
 
 #define MAX_BODY_BYTES (32 << 20)             /* 10,000 tasks with scripts of 3 KB */
@@ -39,9 +40,85 @@ void kap_reply_findings(struct kap_request *rq, json_t *findings)
     json_decref(findings);
 }
 
+/* --- PromQL, which only the store can parse --- */
+
+#define QUERY_TIMEOUT_NS (10 * KAP_S)
+#define QUERIES_NS (20 * KAP_S) /* No query begins later, because clients wait for a minute. */
+
+/* The store has no samples of 1970, so the query costs it little more than parsing. */
+static enum kap_status try_expression(struct kap_prometheus *client, struct kap_str text, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    const struct kap_prometheus_query q = { .expression = text, .time_ns = KAP_HOUR * 24 * 364 };
+    struct kap_prometheus_result result;
+    const enum kap_status st = kap_prometheus_run_query(client, &q, &body, &result, err);
+    kap_prometheus_result_done(&result);
+    return st;
+}
+
+static void add_store_finding(json_t *findings, const char *id, bool is_error, const char *cause)
+{
+    KAP_AUTO_FREE char *message = kap_asprintf(
+        "%s: %s", is_error ? "expr: the store refuses it" : "the store has not checked all expressions", cause);
+    json_array_append_new(findings, json_pack("{s:s, s:s, s:s, s:s, s:o}", "kind", "task", "id", id, "severity",
+                                              is_error ? "error" : "warning", "check", "invalid", "message",
+                                              kap_json_tree_str(kap_str(message))));
+}
+
+/* A refusal is an error of the expression only if the store accepts another one. Any other failure ends the check. */
+static void ask_store(const struct kap_api *api, struct kap_prometheus_store store, json_t *expressions,
+                      json_t *findings)
+{
+    const int64_t end_ns = kap_clock_mono(api->clock) + QUERIES_NS;
+    const json_t *text;
+    const char *id;
+    store.timeout_ns = KAP_MIN(store.timeout_ns, QUERY_TIMEOUT_NS);
+    struct kap_prometheus *client = kap_prometheus_new(&store);
+    json_object_foreach(expressions, id, text)
+    {
+        struct kap_error err;
+        const enum kap_status st = kap_clock_mono(api->clock) < end_ns
+                                       ? try_expression(client, kap_json_text(text), &err)
+                                       : kap_fail(&err, KAP_ETIMEOUT, "it takes too long");
+        if (st == KAP_OK)
+            continue;
+        struct kap_error ignored;
+        const bool is_error = st == KAP_EINVAL && try_expression(client, KAP_STR("up"), &ignored) == KAP_OK;
+        add_store_finding(findings, id, is_error, err.msg);
+        if (!is_error)
+            break;
+    }
+    kap_prometheus_free(client);
+}
+
+static const struct kap_prometheus_store *find_default_store(const struct kap_api *api)
+{
+    const struct kap_node_defaults *d = api->tasks ? &kap_tasks_registry(api->tasks)->defaults : NULL;
+    for (size_t i = 0; d && i < d->nprometheus; i++)
+        if (d->prometheus[i].enabled)
+            return &d->prometheus[i];
+    return NULL;
+}
+
+/* Readers must not use the store's credentials for their own queries. */
+static json_t *validate_with_store(const struct kap_api *api, const struct kap_request *rq, const json_t *proposal)
+{
+    json_t *findings = validate(api, proposal), *expressions = json_object_get(proposal, "expressions");
+    const struct kap_prometheus_store *store = json_object_size(expressions) ? find_default_store(api) : NULL;
+    if (store && kap_request_is_reader(rq))
+        add_store_finding(findings, json_object_iter_key(json_object_iter(expressions)), false,
+                          "that needs the permission api");
+    else if (store)
+        ask_store(api, *store, expressions, findings);
+    return findings;
+}
+
+/* --- the route --- */
+
 static void check_definitions(void *ctx, struct kap_request *rq)
 {
-    static const char *const kinds[] = { "templates", "tasks", "handlers", "people", "schedules", "inhibitions" };
+    static const char *const kinds[] = { "templates", "tasks",       "handlers",   "people",
+                                         "schedules", "inhibitions", "expressions" };
     json_t *proposal = kap_body_object(rq);
     if (!proposal)
         return;
@@ -53,7 +130,7 @@ static void check_definitions(void *ctx, struct kap_request *rq)
             return;
         }
     }
-    json_t *answer = json_pack("{s:o}", "findings", validate(ctx, proposal));
+    json_t *answer = json_pack("{s:o}", "findings", validate_with_store(ctx, rq, proposal));
     KAP_AUTO_FREE char *text = json_dumps(answer, JSON_INDENT(4));
     kap_buf_adds(kap_request_out(rq), text);
     kap_reply_body(rq, 200, NULL);
@@ -64,6 +141,6 @@ static void check_definitions(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_validation[] = {
     { "POST", "/definitions/check", check_definitions,
       KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL,
-      "templates tasks handlers people schedules inhibitions complete configures" },
+      "templates tasks handlers people schedules inhibitions expressions complete configures" },
     { 0 },
 };
