@@ -57,6 +57,7 @@ class Texts(WithService):
              'free is 1234567', 'free is less than 5000000, until free is at least 6000000', 'free', 1234567, [5000000]),
             ('''|alert().crit(lambda: ("host" == 'b' AND "v" > 50) OR "up" > 0 OR (hour("time") >= 0 AND "v" > 95))''',
              'v is 97', 'v is more than 95', 'v', 97, [95]),
+            ('|alert().crit(lambda: "v" > 90 AND ("up" == 0 OR "a" == 2))', 'v is 97', 'v is more than 90 and ("up" == 0 OR "a" == 2)', 'v', 97, [90]),
             ('|alert().crit(lambda: 100.0 - "v" <= 5)', '100.0 - "v" is 3', '100.0 - "v" is at most 5', '100.0 - "v"', 3, [5]),
             ('''|stateDuration(lambda: "s" == 'down')|alert().crit(lambda: "state_duration" >= 60)''',
              's is down', '''"s" == 'down' for 1m''', 'state_duration', 300, [60])]
@@ -72,6 +73,17 @@ class Texts(WithService):
                 self.assertEqual([why['series']['field'], why['series']['values'][-1], [x['value'] for x in why['limits']]], plot)
                 self.assertNotIn('came', why['series'])
         self.assertEqual(self.member.get('/explain/t0?event=t0')['why']['sentence'], 'v was 97: CRITICAL needs more than 90 for 5m')
+
+    def test_results_of_functions_say_what_was_measured(self):
+        self.member.post('/alerts/topics/ops/handlers', {'id': 'mail', **MAIL})
+        self.define([self.member], 'plain', """|mean('v')|stateCount(lambda: "mean" > 90)|alert().crit(lambda: "state_count" > 0)""")
+        self.define([self.member], 'named', """|max('v').as('peak')|alert().crit(lambda: "peak" > 90)""")
+        self.define([self.member], 'dead', "|deadman(0.0, 1s).message('silent').stateChangesOnly().topic('ops')")
+        for minute in 0, 5:
+            self.write(minute, 'v=97')
+        self.assertIn(', mean of v is 97\nRule: plain alerts if mean of v is more than 90\n', self.read_chat('CRITICAL: plain'))
+        self.assertIn(', peak is 97\n', self.read_chat('CRITICAL: named'))
+        self.assertIn('Rule: dead alerts if the number of points in 1s is at most 0\n', self.mailbox.read('silent')[0])
 
     def test_only_texts_that_nobody_wrote_are_replaced(self):
         m, rule = self.member, '|alert().crit(lambda: "v" > 90)'

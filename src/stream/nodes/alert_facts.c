@@ -2,10 +2,14 @@
  * carry the result. */
 #include "stream/nodes/alert_facts.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
 #include "stream/nodes/alert_impl.h"
 #include "stream/nodes/measure.h"
 #include "stream/nodes/nodes.h"
+#include "stream/nodes/reduce.h"
+#include "stream/nodes/state_tracking.h"
+#include "stream/nodes/stats.h"
 #include "stream/runtime/columns.h"
 
 /* An edit since the event may have changed the number of the node. */
@@ -45,23 +49,79 @@ static void write_fields(const struct kap_expr *condition, const struct kap_even
     kap_columns_done(&read);
 }
 
-static void write_value(const struct kap_measure *m, const struct kap_event *ev, struct kap_buf *out)
+/* 0: the node is not the alert of a deadman(), whose derivative has no line in the script. */
+static int64_t find_deadman_interval(const struct kap_graph_node *alert)
+{
+    const struct kap_graph_node *rate = alert->parents[0];
+    if (rate->type != &kap_node_derivative || rate->line != 0)
+        return 0;
+    return kap_stats_interval(rate->parents[0]);
+}
+
+/* The function, such as mean(), whose result reaches the alert under the function's own name; NULL: none. */
+static const struct kap_reduce_config *find_function(const struct kap_graph_node *alert, struct kap_str field)
+{
+    const struct kap_graph_node *n = alert->parents[0];
+    while (n->type->run == &kap_tracking_run || n->type == &kap_node_where || n->type == &kap_node_alert)
+        n = n->parents[0];
+    const struct kap_reduce_config *c = n->type->props == kap_reduce_props ? n->config : NULL;
+    return c && kap_str_eq(field, c->as) && kap_str_is(field, n->type->name) ? c : NULL;
+}
+
+/* Appends "used is ". Names that the user has not chosen, such as "mean" and "emitted", do not say what was measured. */
+static void write_subject(const struct kap_graph_node *alert, const struct kap_comparison *c, struct kap_buf *out)
+{
+    const struct kap_str field = c->left->kind == KAP_EXPR_REFERENCE ? c->left->name : KAP_STR("");
+    const int64_t interval_ns = kap_str_is(field, "emitted") ? find_deadman_interval(alert) : 0;
+    const struct kap_reduce_config *function = find_function(alert, field);
+    if (interval_ns) {
+        kap_buf_adds(out, "the number of points in ");
+        kap_duration_format_influx(out, interval_ns);
+    } else {
+        kap_comparison_write_name(c, out);
+    }
+    if (function)
+        kap_buf_addf(out, " of %.*s", KAP_STR_ARG(function->field));
+    kap_buf_adds(out, " is ");
+}
+
+static void write_value(const struct kap_graph_node *alert, const struct kap_measure *m, const struct kap_event *ev,
+                        struct kap_buf *out)
 {
     if (!m->comparison.e) {
         write_fields(m->condition, ev, out);
         return;
     }
-    kap_comparison_write_name(&m->comparison, out);
-    kap_buf_adds(out, " is ");
+    write_subject(alert, &m->comparison, out);
     kap_measure_write_number(m->comparison.value, m->comparison.limit, out);
 }
 
-static void write_condition(const struct kap_measure *m, struct kap_buf *out)
+/* Appends the conditions on fields that `e` requires together with its part `shown`. False: it has no such part. */
+static bool write_other_conditions(const struct kap_expr *e, const struct kap_expr *shown, const struct kap_event *ev,
+                                   struct kap_buf *out)
+{
+    if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_AND && e->op != KAP_OP_OR))
+        return e == shown;
+    const bool is_left = write_other_conditions(e->left, shown, ev, out);
+    if (!is_left && !write_other_conditions(e->right, shown, ev, out))
+        return false;
+    const struct kap_expr *other = is_left ? e->right : e->left;
+    KAP_AUTO_BUF struct kap_buf fields = { 0 };
+    write_fields(other, ev, &fields);
+    if (e->op == KAP_OP_AND && fields.n) {
+        kap_buf_adds(out, " and ");
+        kap_expr_format(out, other);
+    }
+    return true;
+}
+
+static void write_condition(const struct kap_graph_node *alert, const struct kap_measure *m, const struct kap_event *ev,
+                            struct kap_buf *out)
 {
     if (m->comparison.e) {
-        kap_comparison_write_name(&m->comparison, out);
-        kap_buf_adds(out, " is ");
+        write_subject(alert, &m->comparison, out);
         kap_comparison_write_limit(&m->comparison, out);
+        (void)write_other_conditions(m->condition, m->comparison.e, ev, out);
     } else {
         kap_expr_format(out, m->condition);
     }
@@ -96,13 +156,13 @@ void kap_alert_find_facts(const struct kap_graph *g, const struct kap_event *ev,
     };
     const struct kap_measure m = kap_measure_find(node, &point, c->levels[level]);
     KAP_AUTO_BUF struct kap_buf value = { 0 }, rule = { 0 };
-    write_value(&m, ev, &value);
+    write_value(node, &m, ev, &value);
     kap_buf_adds(&rule, "alerts if ");
-    write_condition(&m, &rule);
+    write_condition(node, &m, ev, &rule);
     if (c->resets[level]) {
         const struct kap_measure reset = kap_measure_find(node, &point, c->resets[level]);
         kap_buf_adds(&rule, ", until ");
-        write_condition(&reset, &rule);
+        write_condition(node, &reset, ev, &rule);
     }
     ret->value = kap_arena_str(arena, kap_buf_str(&value));
     ret->rule = kap_arena_str(arena, kap_buf_str(&rule));
