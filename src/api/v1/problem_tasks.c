@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/quarantine.h"
 #include "inputs/batch/source.h"
+#include "stream/nodes/from.h"
 #include "stream/nodes/rule.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/explain.h"
@@ -184,6 +185,20 @@ static void add_silent(struct silence *s, struct kap_str task, int64_t ns)
     s->ns = KAP_MAX(s->ns, ns);
 }
 
+/* A measurement that is written only on errors looks like a misspelled one, so the script has to mark it. */
+static bool expects_data(const struct kap_graph *g)
+{
+    bool has_from = false;
+    for (size_t i = 0; i < g->n; i++) {
+        if (g->nodes[i]->type != &kap_node_from)
+            continue;
+        if (!g->nodes[i]->quiet)
+            return true;
+        has_from = true;
+    }
+    return !has_from;
+}
+
 static void check_input(struct check *c, const struct kap_task_input *in, const struct kap_task_stats *st)
 {
     const int64_t began_ns = KAP_MAX(in->run_ns, c->api->started_ns);
@@ -201,8 +216,9 @@ static void raise_silences(const struct check *c)
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     if (c->never.n)
         kap_problem_raise(KAP_PROBLEM_NO_DATA, KAP_STR(""),
-                          "%zu task%s got no data here yet (%s): are their measurements written?", c->never.n,
-                          c->never.n > 1 ? "s" : "", c->never.names.p);
+                          "%zu task%s got no data here yet (%s): are their measurements written? "
+                          "Mark rare ones with from().quiet()",
+                          c->never.n, c->never.n > 1 ? "s" : "", c->never.names.p);
     if (c->stopped.n == 0)
         return;
     kap_duration_format_go(&time, c->stopped.ns / KAP_S * KAP_S);
@@ -223,7 +239,7 @@ static void check_task(void *ctx, const struct kap_task_input *in)
     struct watched *w = watch_task(in->id);
     if (in->presence != KAP_TASK_PRESENT || kap_engine_task_stats(c->api->engine, in->id, &st, &graph, NULL) != KAP_OK)
         return;
-    if (graph->type == KAP_TASK_STREAM)
+    if (graph->type == KAP_TASK_STREAM && expects_data(graph))
         check_input(c, in, &st);
     check_nodes(c, in->id, w, &st);
     if (st.silent_groups)

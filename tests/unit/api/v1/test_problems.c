@@ -156,7 +156,18 @@ TEST_WITH(data_that_never_came, start, stop)
 {
     define("c", "stream|from().measurement('cpu')");
     feed((const char *const[]){ "other", NULL }, 1, 76);
-    says("1 task got no data here yet (c): are their measurements written?");
+    says("1 task got no data here yet (c): are their measurements written? Mark rare ones with from().quiet()");
+}
+
+TEST_WITH(a_measurement_that_is_written_only_on_errors, start, stop)
+{
+    define("e", "stream|from().measurement('errors').quiet()");
+    feed((const char *const[]){ "other", NULL }, 1, 80);
+    write_point("errors");
+    feed((const char *const[]){ "other", NULL }, 1, 80);
+    define("both", "stream|from().measurement('rare').quiet()\nstream|from().measurement('cpu')");
+    now_ns += 80 * KAP_S;
+    says("1 task got no data here yet (both): are their measurements written? Mark rare ones with from().quiet()");
 }
 
 TEST_WITH(a_node_that_always_fails, start, stop)
