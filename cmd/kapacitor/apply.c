@@ -277,6 +277,9 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
     else if (given.prune && wanted->n == 0)
         warn_of_layout(r, dir, "it has no definitions: -prune removes ALL of each kind whose folder is empty");
     definitions_find_misnamed(dir, warn_of_layout, r);
+    for (size_t i = 0; i < wanted->n; i++)
+        if (wanted->v[i].kind == DEFINITION_SILENCE && kap_silence_file_has_expired(wanted->v[i].body))
+            warn_of_layout(r, wanted->v[i].path, "this silence has expired, and mutes nothing");
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         if (wanted->ignored[kind])
             report_layout(r, wanted->ignored[kind], DEFINITIONS_IN_SUBFOLDER);

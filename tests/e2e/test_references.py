@@ -80,6 +80,9 @@ class Files(unittest.TestCase):
         self.run_client('export', '-force', '-secret-files', 'keys', 'a')
         self.assertEqual(self.find_plain_secrets('a') + self.find_plain_secrets('site'), [])
         self.assertIn('4 unchanged', self.run_client('apply', 'a'))
+        for reference, cause in ('secret_env: HOOK', 'secret-env or secret-file, not secret_env'), ('secret-env: $HOOK', 'without $'):
+            self.write({'handlers/hook.yaml': f'topic: t\nid: hook\nkind: post\noptions:\n  url: {{{reference}}}\n'})
+            self.assertIn(cause, self.run_client('apply', '-plan', 'site', code=3, **self.env))
 
     def test_the_server_resolves_references_only_in_its_load_directory(self):
         self.write(FILES)
@@ -114,7 +117,10 @@ class Files(unittest.TestCase):
         self.assertNotIn('file', server.get('/tasks/cpu/versions'))
         self.write({'silences/backup.yaml': 'Tags: {rack: 07}\r\nwindows: Sun 2:00-4:00\r\nzone: Europe/Berlin\r\nup-to: warning\r\n',
                     'silences/old.yaml': 'topic: t\nwindows: 02:00-04:00\nexpires: 2020-01-01T00:00:00Z\n'})
-        self.assertIn('1 added, 0 changed, 0 removed, 3 unchanged', self.run_client('apply', '-prune', 'site'))
+        report = self.run_client('apply', '-prune', 'site')
+        self.assertIn('1 added, 0 changed, 0 removed, 3 unchanged', report)
+        self.assertIn('old.yaml: warning: this silence has expired', report)
+        (self.dir / 'silences/old.yaml').unlink()
         server.request('PATCH', '/kapacitor/v1/tasks/cpu', {'script': SCRIPT + '|log()'})
         self.assertEqual(server.get('/tasks/cpu/versions')['file'], 'tasks/cpu.tick')
 

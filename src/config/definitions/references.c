@@ -41,7 +41,8 @@ static enum kap_status read_variable(const char *name, struct kap_buf *out, stru
 {
     const char *value = getenv(name);
     if (!value)
-        return kap_fail(err, KAP_EINVAL, "the variable %s is not set", name);
+        return kap_fail(err, KAP_EINVAL, "the variable %s is not set%s", name,
+                        name[0] == '$' ? ": write its name without $" : "");
     kap_buf_adds(out, value);
     return KAP_OK;
 }
@@ -77,9 +78,22 @@ static json_t *make_placeholder(const char *key, const json_t *reference)
                         (unsigned long long)kap_str_hash(get_target(reference)));
 }
 
+static bool is_misspelled_reference(const json_t *v)
+{
+    static const char *const keys[] = { "secret_env", "secret_file", "secretEnv", "secretFile" };
+    for (size_t i = 0; i < KAP_COUNT(keys) && json_object_size(v) == 1; i++)
+        if (json_is_string(json_object_get(v, keys[i])))
+            return true;
+    return false;
+}
+
 /* Sets *ret only if `v` itself is a reference. `key`: of the member that `v` belongs to. */
 static enum kap_status resolve_value(json_t *v, const char *key, const char *path, json_t **ret, struct kap_error *err)
 {
+    if (is_misspelled_reference(v))
+        return kap_fail(err, KAP_EINVAL,
+                        "%s: a reference has the key " KAP_REFERENCE_ENV " or " KAP_REFERENCE_FILE ", not %s", key,
+                        get_first_key(v));
     if (kap_is_reference(v)) {
         if (get_target(v).n == 0)
             return kap_fail(err, KAP_EINVAL, "%s: %s must be a string, and not empty", key, get_first_key(v));
