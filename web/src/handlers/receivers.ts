@@ -32,7 +32,7 @@ export const describeDestination = (r: Receiver): string =>
 /* "" for a receiver that gets each alert once, at any time. */
 export const describeConditions = (r: Receiver): string =>
   [
-    r.match,
+    r.match || (!r.fallback && (r.hours || r.repeat) && 'all alerts'),
     r.fallback && 'what no other handler matches',
     r.hours && `${r.hours.join(', ')} ${r.zone ?? 'UTC'}`,
     r.repeat && `again every ${formatDuration(r.repeat)}`
