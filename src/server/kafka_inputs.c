@@ -37,7 +37,8 @@ enum kap_status kap_kafka_inputs_announce(const struct kap_config *config, struc
             continue;
         KAP_TRY(check_input(config, sections, i, err));
         KAP_AUTO_FREE char *name = kap_kafka_input_make_name(&sections[i]);
-        kap_engine_expect_input(engine, sections[i].database, kap_str(name));
+        KAP_AUTO_FREE char *settings = kap_kafka_input_describe_settings(&sections[i]);
+        kap_engine_expect_input(engine, sections[i].database, kap_str(name), kap_str(settings));
     }
     return KAP_OK;
 }

@@ -187,6 +187,19 @@ class Faults(Base):
         wait_for('the lag grows', lambda: get_stats(self.first)['lag_seconds'] > 3)
         self.assertEqual(self.first.stop(), 0)
 
+    def test_a_member_with_another_section_or_none_is_named(self):
+        self.start(2)
+        other, config = self.members[1], self.topic.make_config()
+
+        def list_degraded():
+            texts = [problem['text'] for problem in self.first.get('/cluster/status')['problem-list']]
+            return [member for member in self.members if any(f'({member.rpc_address}) lacks another' in text for text in texts)]
+        for extra, degraded in (('', [other]), (config + 'cells = 2', [self.first, other]), (config, [])):
+            self.assertEqual(other.stop(), 0)
+            other.write_config(extra)
+            other.start()
+            wait_for(f'{len(degraded)} are degraded', lambda wanted=degraded: list_degraded() == wanted, 60, every=1)
+
     def test_mistakes_in_the_section_are_named(self):
         section = '[[kafka-input]]\nenabled = true\n'
         for more, message in (('cell = 2\ncells = 2', 'cell must be from 0 to 1'), ('cells = 0', 'cells must be'), ('topic = "a, b"', 'one name'),

@@ -11,6 +11,7 @@
 #include "storage/damage.h"
 #include "storage/disk.h"
 #include "tasks/task.h"
+#include "stream/engine/notices.h"
 #include "stream/engine/recovery.h"
 
 #define BEHIND_NS (60 * KAP_S) /* an InfluxDB may be away that long */
@@ -23,6 +24,7 @@ struct check {
     kap_uuid self;
     const char *why_unready; /* of this member; NULL: it is ready */
     struct kap_member_answers answers;
+    const char *missing_input;
 };
 
 /* --- readiness --- */
@@ -101,6 +103,25 @@ static void check_readiness(struct check *c)
 
 /* --- the server and its files --- */
 
+static void raise_missing_input(void *ctx, const struct kap_listed_member *m)
+{
+    const struct check *c = ctx;
+    if (kap_str_is(m->id, c->self))
+        kap_problem_raise(KAP_PROBLEM_MEMBER_DEGRADED, m->rpc_address,
+                          "member %.*s (%.*s) lacks another member's %s: only the leader reads, so give all members "
+                          "the same sections",
+                          KAP_STR_ARG(m->id), KAP_STR_ARG(m->rpc_address), c->missing_input);
+}
+
+static void check_inputs(struct check *c)
+{
+    KAP_AUTO_BUF struct kap_buf settings = { 0 };
+    if (!kap_engine_find_missing_input(c->api->engine, &settings))
+        return;
+    c->missing_input = settings.p;
+    kap_cluster_each_member(c->api->cluster, raise_missing_input, c);
+}
+
 static void check_queue(void *ctx, const struct kap_influxdb_queue *q)
 {
     const struct check *c = ctx;
@@ -165,6 +186,7 @@ struct kap_cluster_check kap_problems_run_checks(const struct kap_api *api, bool
     struct check c = { .api = api, .asks_members = is_periodic };
     check_readiness(&c);
     check_server(&c);
+    check_inputs(&c);
     kap_problems_check_tasks(api);
     kap_problems_check_handlers(api);
     struct kap_cluster_check found = kap_cluster_raise_problems(api->cluster, is_periodic);

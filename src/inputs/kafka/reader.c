@@ -19,6 +19,7 @@
 #define ROOM_NS (10 * KAP_MS)    /* between two looks at the queues of the workers */
 #define RETRY_NS KAP_S
 #define COMMIT_NS (5 * KAP_S)
+#define ANNOUNCE_NS (5 * KAP_S)
 #define COUNTED_NS (15 * KAP_MINUTE) /* for which a member numbers its equal points (cluster/input/arrivals.h) */
 enum { BATCH_BYTES = 1 << 20, BATCH_MESSAGES = 4096, SHOWN_BYTES = 200 };
 
@@ -39,6 +40,7 @@ struct kap_kafka_reader {
     /* The offsets after this member's latest batch. If it read earlier messages again, they would count as further equal points. */
     struct kap_buf counted;
     int64_t counted_ns;
+    int64_t announce_at_ns;
 };
 
 /* ---- reports ---- */
@@ -61,6 +63,17 @@ static void report_lag(struct kap_kafka_reader *r)
     }
     r->lag_messages = lag.messages;
     r->lag_ns = lag.ns;
+}
+
+/* Only the leader's section applies, so a member with another one would lose points as soon as it leads. */
+static void announce_settings(struct kap_kafka_reader *r)
+{
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    if (now_ns < r->announce_at_ns)
+        return;
+    r->announce_at_ns = now_ns + ANNOUNCE_NS;
+    KAP_AUTO_FREE char *settings = kap_kafka_input_describe_settings(r->opts.config);
+    (void)kap_engine_publish_notice(r->opts.engine, (struct kap_notice){ KAP_NOTICE_INPUT_SET, kap_str(settings) });
 }
 
 static void report_jump(void *reader, int32_t partition, int64_t from, int64_t to)
@@ -346,6 +359,7 @@ static void *read_topic(void *reader)
     struct kap_kafka_reader *r = reader;
     while (!r->is_stopping) {
         int64_t pause_ns = GATHER_NS;
+        announce_settings(r);
         if (r->opts.is_leading(r->opts.ctx)) {
             pause_ns = read_as_leader(r);
         } else {

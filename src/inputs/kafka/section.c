@@ -42,6 +42,14 @@ char *kap_kafka_input_make_name(const struct kap_kafka_input_config *c)
     return kap_asprintf("%s@%s", c->topic.p, c->cluster.p);
 }
 
+char *kap_kafka_input_describe_settings(const struct kap_kafka_input_config *c)
+{
+    return kap_asprintf("[[kafka-input]] cluster=\"%s\" topic=\"%s\" cell=%lld cells=%lld group=\"%s\" database=\"%s\" "
+                        "retention-policy=\"%.*s\"",
+                        c->cluster.p, c->topic.p, (long long)c->cell, (long long)c->cells, c->group.p, c->database.p,
+                        KAP_STR_ARG(c->retention_policy));
+}
+
 #define AT(kind, member, option, text) KAP_PROP_AT(kind, struct kap_kafka_input_config, member, NULL, option, text)
 static const struct kap_prop props[] = {
     AT(BOOL, enabled, "enabled", "Read this topic."),

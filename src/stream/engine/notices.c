@@ -15,6 +15,7 @@ static const int64_t lifetimes_ns[KAP_NOTICE_KINDS] = {
     [KAP_NOTICE_WRITES_REFUSED] = 10 * KAP_S, /* A refused client needs time to come back. */
     [KAP_NOTICE_TASK_FULL] = 2 * KAP_MINUTE,  /* Only new groups renew it, and they come with the flushes of clients. */
     [KAP_NOTICE_INPUT_CURRENT] = 3 * KAP_S,
+    [KAP_NOTICE_INPUT_SET] = 15 * KAP_S,
 };
 
 struct history {
@@ -26,7 +27,7 @@ struct history {
 };
 
 struct expected_input {
-    char *db, *name;
+    char *db, *name, *settings;
 };
 
 struct kap_notices {
@@ -34,8 +35,10 @@ struct kap_notices {
     size_t ninputs, inputs_cap;
     void (*propose)(void *ctx, struct kap_notice notice);
     _Atomic bool has_any[KAP_NOTICE_KINDS];
-    kap_mutex lock;                              /* Protects the histories. */
+    kap_mutex lock;                              /* Protects the rest. */
     struct kap_map *histories[KAP_NOTICE_KINDS]; /* by hash_subject() */
+    struct kap_buf missing_input;                /* the latest settings that are not among `inputs` */
+    int64_t missing_until_ns;
 };
 
 struct kap_notices *kap_notices_new(void)
@@ -58,7 +61,9 @@ void kap_notices_free(struct kap_notices *all)
     for (size_t i = 0; i < all->ninputs; i++) {
         kap_free(all->inputs[i].db);
         kap_free(all->inputs[i].name);
+        kap_free(all->inputs[i].settings);
     }
+    kap_buf_done(&all->missing_input);
     kap_free(all->inputs);
     kap_mutex_destroy(&all->lock);
     kap_free(all);
@@ -120,6 +125,17 @@ bool kap_engine_publish_notice(struct kap_engine *e, struct kap_notice notice)
     return is_due;
 }
 
+/* Under the lock. */
+static void compare_input(struct kap_notices *all, struct kap_str settings, int64_t until_ns)
+{
+    for (size_t i = 0; i < all->ninputs; i++)
+        if (kap_str_is(settings, all->inputs[i].settings))
+            return;
+    kap_buf_reset(&all->missing_input);
+    kap_buf_add(&all->missing_input, settings);
+    all->missing_until_ns = until_ns;
+}
+
 void kap_engine_apply_notice(struct kap_engine *e, struct kap_notice notice, int64_t clock_ns)
 {
     kap_lock(&e->notices->lock);
@@ -129,6 +145,8 @@ void kap_engine_apply_notice(struct kap_engine *e, struct kap_notice notice, int
         h->spans[h->latest].after_ns = clock_ns;
     }
     h->spans[h->latest].until_ns = clock_ns + lifetimes_ns[notice.kind];
+    if (notice.kind == KAP_NOTICE_INPUT_SET)
+        compare_input(e->notices, notice.subject, h->spans[h->latest].until_ns);
     kap_unlock(&e->notices->lock);
 }
 
@@ -158,12 +176,24 @@ int64_t kap_task_find_refused_write(void *task, int64_t until_ns)
     return latest_ns;
 }
 
-void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input)
+void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input, struct kap_str settings)
 {
     struct kap_notices *all = e->notices;
     KAP_GROW(all->inputs, all->inputs_cap, all->ninputs + 1);
     all->inputs[all->ninputs++] = (struct expected_input){ kap_asprintf("%.*s", KAP_STR_ARG(db)),
-                                                           kap_asprintf("%.*s", KAP_STR_ARG(input)) };
+                                                           kap_asprintf("%.*s", KAP_STR_ARG(input)),
+                                                           kap_asprintf("%.*s", KAP_STR_ARG(settings)) };
+}
+
+bool kap_engine_find_missing_input(struct kap_engine *e, struct kap_buf *settings)
+{
+    const int64_t now_ns = kap_engine_now(e);
+    kap_lock(&e->notices->lock);
+    const bool is_missing = now_ns < e->notices->missing_until_ns;
+    if (is_missing)
+        kap_buf_add(settings, kap_buf_str(&e->notices->missing_input));
+    kap_unlock(&e->notices->lock);
+    return is_missing;
 }
 
 /* The latest time up to `until_ns` at which the input was not current. */

@@ -5,7 +5,7 @@
 #ifndef KAP_STREAM_ENGINE_NOTICES_H
 #define KAP_STREAM_ENGINE_NOTICES_H
 
-#include "base/str.h"
+#include "base/buf.h"
 
 struct kap_engine;
 struct kap_notices;
@@ -14,6 +14,7 @@ enum kap_notice_kind {                            /* Members exchange these numb
                        KAP_NOTICE_WRITES_REFUSED, /* for overload; the subject is the database */
                        KAP_NOTICE_TASK_FULL,      /* it is to take no new groups; the subject is the task */
                        KAP_NOTICE_INPUT_CURRENT,  /* the subject is an input: see kap_engine_expect_input() */
+                       KAP_NOTICE_INPUT_SET,      /* a member has an input; the subject is its settings */
                        KAP_NOTICE_KINDS
 };
 
@@ -29,7 +30,9 @@ void kap_notices_free(struct kap_notices *all);
 void kap_engine_order_notices(struct kap_engine *e, void (*propose)(void *ctx, struct kap_notice notice));
 /* Before any task starts. The database lags whenever no KAP_NOTICE_INPUT_CURRENT holds for that input. So it also lags while no
  * member is able to report anything, as after a start, or while the leader hangs. */
-void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input);
+void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input, struct kap_str settings);
+/* Appends the settings of an input that another member has, and this one does not expect. False: there is none. */
+bool kap_engine_find_missing_input(struct kap_engine *e, struct kap_buf *settings);
 /* Publishes a notice of this server. False: it was published within the last second, which is enough. */
 bool kap_engine_publish_notice(struct kap_engine *e, struct kap_notice notice);
 /* The notice holds after `clock_ns`. */
