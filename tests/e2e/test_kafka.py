@@ -53,6 +53,13 @@ class Base(unittest.TestCase):
             wait_for(f'{member.hostname} has {total}', lambda m=member: read_sum(m) >= total, 60)
             self.assertEqual(read_sum(member), total)
 
+    def check_units(self, total):
+        for i in range(4):
+            self.topic.send(1, f'm v=1 {1700000000 * 1000 ** i}')
+            self.check_sum(total + i + 1)
+            for member in self.members:
+                self.assertEqual(member.get('/tasks/t/out')['series'][0]['values'][0][0], '2023-11-14T22:13:20Z')
+
     def feed(self, every):
         """Eight hosts send v=1. Returns a function that ends this and returns the sum."""
         producer, stops, rounds = Producer(self.topic), threading.Event(), []
@@ -86,11 +93,13 @@ class Messages(Base):
         self.check_sum(122)
         self.assertEqual(get_stats(self.first)['messages_skipped'], 2)
         wait_for('the log names them', lambda: self.first.log.read_text().count('partition=1 offset=') == 2)
+        self.assertEqual(self.first.log.read_text().count('it looks like JSON'), 1)
         self.first.kill()
         self.topic.send(1, 'm v=1000')
         self.first.start()
         self.check_sum(1122)
         wait_for('the commit', lambda: self.topic.fetch_committed(1) == 7, 60, every=1)
+        self.check_units(1122)
 
 
 @soak_only
@@ -180,6 +189,7 @@ class Faults(Base):
         for is_enabled in (False, True):
             self.first.post('/config/kafka/main', {'set': {'enabled': is_enabled}})
             wait_for('the reader follows', lambda wanted=is_enabled: get_stats(self.first)['reading'] == wanted)
+            wait_for('the log has the cause', lambda: 'err="no enabled [[kafka]]' in self.first.log.read_text())
             self.topic.send(3, 'm v=1')
         self.check_sum(2)
         self.topic.mock.send_signal(signal.SIGSTOP)
@@ -199,6 +209,7 @@ class Faults(Base):
             other.write_config(extra)
             other.start()
             wait_for(f'{len(degraded)} are degraded', lambda wanted=degraded: list_degraded() == wanted, 60, every=1)
+        self.check_units(0)
 
     def test_mistakes_in_the_section_are_named(self):
         section = '[[kafka-input]]\nenabled = true\n'

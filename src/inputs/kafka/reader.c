@@ -41,6 +41,7 @@ struct kap_kafka_reader {
     struct kap_buf counted;
     int64_t counted_ns;
     int64_t announce_at_ns;
+    bool has_logged_failure; /* since the consumer last started */
 };
 
 /* ---- reports ---- */
@@ -203,7 +204,8 @@ static void skip_line(void *batch, size_t number, struct kap_str line, const cha
     struct batch *b = batch;
     if (b->fault.status != KAP_OK)
         return;
-    (void)kap_fail(&b->fault, KAP_EINVAL, "%s", why);
+    (void)kap_fail(&b->fault, KAP_EINVAL, "%s%s", why,
+                   line.n && line.p[0] == '{' ? "; it looks like JSON: give Telegraf data_format = 'influx'" : "");
     b->bad_line = line;
 }
 
@@ -227,9 +229,12 @@ static void parse_message(struct batch *b)
 static enum kap_status read_batch(struct batch *b, struct kap_error *err)
 {
     const struct kap_kafka_reader *r = b->reader;
-    const struct kap_write w = {
-        .db = r->opts.config->database, .rp = r->opts.rp, .is_ordered = true, .bad_line = skip_line, .bad_line_ctx = b
-    };
+    const struct kap_write w = { .db = r->opts.config->database,
+                                 .rp = r->opts.rp,
+                                 .precision = KAP_STR("auto"),
+                                 .is_ordered = true,
+                                 .bad_line = skip_line,
+                                 .bad_line_ctx = b };
     size_t n = 0;
     if (!kap_consumer_take_message(r->consumer, &b->first))
         return KAP_OK;
@@ -326,7 +331,9 @@ static enum kap_status start_consumer(struct kap_kafka_reader *r, struct kap_err
     note_offsets(r);
     kap_timer_start(&r->committer, "kafka commit", commit_offsets, r, 0);
     r->is_reading = true;
-    kap_log(KAP_LOG_INFO, "kafka", "reading", kap_kv_s("input", r->name), kap_kv_i("partitions", r->partitions),
+    r->has_logged_failure = false;
+    kap_log(KAP_LOG_INFO, "kafka", "reading", kap_kv_s("input", r->name),
+            kap_kv_n("database", r->opts.config->database), kap_kv_i("partitions", r->partitions),
             kap_kv_i("cell", r->opts.config->cell), kap_kv_i("cells", r->opts.config->cells));
     return KAP_OK;
 }
@@ -340,7 +347,12 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
         close_consumer(r);
     if (!r->is_reading && start_consumer(r, &err) != KAP_OK) {
         report_behind(r, err.msg);
-        return have_partitions_changed(r) ? 0 : RETRY_NS;
+        if (have_partitions_changed(r))
+            return 0;
+        if (!r->has_logged_failure)
+            kap_log(KAP_LOG_WARN, "kafka", "cannot read", kap_kv_s("input", r->name), kap_kv_s("err", err.msg));
+        r->has_logged_failure = true;
+        return RETRY_NS;
     }
     kap_consumer_poll_partitions(r->consumer);
     report_lag(r);
