@@ -227,6 +227,22 @@ TEST(a_deadman_leaves_out_an_interval_with_refused_writes)
     kap_engine_free(next.engine);
 }
 
+TEST(an_input_of_another_member_is_missing_until_its_notice_expires)
+{
+    struct server s;
+    KAP_AUTO_BUF struct kap_buf missing = { 0 };
+    open_server(&s, (struct kap_engine_limits){ 0 }, true);
+    kap_engine_expect_input(s.engine, KAP_STR("db"), KAP_STR("topic"), KAP_STR("cell=0"));
+    kap_engine_apply_notice(s.engine, (struct kap_notice){ KAP_NOTICE_INPUT_SET, KAP_STR("cell=0") }, now_ns);
+    assert_false(kap_engine_find_missing_input(s.engine, &missing));
+    kap_engine_apply_notice(s.engine, (struct kap_notice){ KAP_NOTICE_INPUT_SET, KAP_STR("cell=1") }, now_ns);
+    assert_true(kap_engine_find_missing_input(s.engine, &missing));
+    assert_string_equal(missing.p, "cell=1");
+    pass_minutes(&s, 1);
+    assert_false(kap_engine_find_missing_input(s.engine, &missing));
+    kap_engine_free(s.engine);
+}
+
 int main(void)
 {
     const int failed = run_all_tests(NULL, NULL);
