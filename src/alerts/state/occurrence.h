@@ -99,7 +99,6 @@ struct kap_occurrence {
 
     /* These belong to this member's table. */
     uint32_t held_storm;     /* its hash in the index of holders; 0: it is not there */
-    bool is_storm_answered;  /* the incident of that storm is acknowledged */
     struct kap_topic *topic; /* NULL: it is in no table */
     struct kap_state *state;
     uint64_t alert;                                 /* its hash in the index by task and event ID */
@@ -107,6 +106,7 @@ struct kap_occurrence {
     int64_t wake_ns;
     uint32_t timer;           /* 1 + its position in the heap; 0: it has none */
     bool is_ended, is_pinned; /* it is in that list; in the index of rows with pinned destinations */
+    bool is_storm_answered;   /* the incident of `held_storm` is acknowledged */
 };
 
 struct kap_occurrence *kap_occurrence_new(void);
