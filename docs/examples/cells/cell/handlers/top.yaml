@@ -1,10 +1,10 @@
-topic: ops
+topic: site
 id: top
 kind: alertmanager
-options: {labels: {topic: ops}}
+options: {labels: {topic: site}}
 ---
 # Problems of the cell itself.
 topic: kapacitor
 id: top
 kind: alertmanager
-options: {labels: {topic: ops, cell: '0'}}
+options: {labels: {topic: site, cell: '0'}}

@@ -1,4 +1,4 @@
-topic: ops
+topic: site
 id: pager
 kind: post
 options: {url: 'http://pager/alerts'}
