@@ -336,7 +336,7 @@ static int64_t find_tick(int64_t first_ns, int64_t interval_ns, int64_t from_ns)
 /* The result is in the past if a message was due while no member led. */
 static int64_t compute_due_time(const struct group *g, const struct kap_due_group *due)
 {
-    int64_t began_ns = due->now_ns, news_ns = due->now_ns, sent_ns = 0;
+    int64_t began_ns = due->now_ns, news_ns = began_ns, sent_ns = 0;
     for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
         began_ns = KAP_MIN(began_ns, m->o->marks.began_ns);
         if (!m->r->is_unsure) /* That message may have been lost. */
