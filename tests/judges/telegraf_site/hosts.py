@@ -57,6 +57,20 @@ class Connection(asyncio.Protocol):
         self.set_result('closed')
 
 
+async def open_connection(member: Member) -> Connection:
+    """The kernel limits the time, as the loop's turns for a handshake take seconds while it makes the batches of a backlog."""
+    loop, own = asyncio.get_running_loop(), socket.socket(proto=socket.IPPROTO_TCP)
+    own.setblocking(False)
+    own.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(TIMEOUT * 1000))
+    try:
+        await loop.sock_connect(own, (member.address, 9092))
+    except OSError:
+        own.close()
+        raise
+    own.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 0)
+    return (await loop.create_connection(Connection, sock=own))[1]
+
+
 class Host:
     """Writes its oldest points first, to its own member or else to the next ones. What none accepts waits for the next flush."""
 
@@ -73,7 +87,7 @@ class Host:
         loop = asyncio.get_running_loop()
         if member is not self.member or self.connection.transport.is_closing():
             try:
-                _, connection = await asyncio.wait_for(loop.create_connection(Connection, member.address, 9092), TIMEOUT)
+                connection = await open_connection(member)
             except OSError as error:
                 return 'timeout' if isinstance(error, TimeoutError) else 'refused'
             if self.connection:
