@@ -424,13 +424,43 @@ static bool is_dropped(const struct step *steps, size_t n, const struct kap_subs
     return false;
 }
 
+static bool is_host_alive(const struct look *look, struct kap_str host)
+{
+    for (size_t i = 0; i < look->nmembers; i++)
+        if (kap_str_eq(look->members[i].api_address, host))
+            return i == 0 || look->members[i].alive;
+    return true;
+}
+
+static bool replaces_for_absent(const struct linking *l, const struct kap_subscribe_action *added,
+                                const struct kap_subscribe_action *dropped)
+{
+    const struct kap_subscription *old = dropped->subscription, *next = added->subscription;
+    if (added->kind != KAP_SUBSCRIBE_CREATE || dropped->kind != KAP_SUBSCRIBE_DROP || old->ndestinations != 1)
+        return false;
+    const struct kap_str host = added->receiver->host, url = old->destinations[0];
+    return !kap_str_eq(old->name, next->name) && kap_str_eq(old->db, next->db) && kap_str_eq(old->rp, next->rp) &&
+           memmem(url.p, url.n, host.p, host.n) && !is_host_alive(l->look, host);
+}
+
+/* A server that is being added is listed while it is still a single one. It keeps its own subscription until it is alive as a
+ * member, as it would count the points of two twice, and bring them along. */
+static bool awaits_member(const struct linking *l, const struct kap_subscribe_action *actions, size_t n,
+                          const struct kap_subscribe_action *a)
+{
+    for (size_t i = 0; i < n && a->kind != KAP_SUBSCRIBE_KEEP; i++)
+        if (replaces_for_absent(l, a, &actions[i]) || replaces_for_absent(l, &actions[i], a))
+            return true;
+    return false;
+}
+
 /* Members of a cluster count equal points once. So their new subscriptions are created before others are dropped, and no
  * point is lost. A single server would count the points of that time twice. */
 static size_t plan_steps(struct linking *l, const struct kap_subscribe_action *actions, size_t n, struct step *ret)
 {
     size_t nsteps = 0;
     for (const struct kap_subscribe_action *a = actions; a < actions + n; a++) {
-        if (a->kind == KAP_SUBSCRIBE_KEEP && works(l, a->subscription))
+        if ((a->kind == KAP_SUBSCRIBE_KEEP && works(l, a->subscription)) || awaits_member(l, actions, n, a))
             continue;
         if (a->kind != KAP_SUBSCRIBE_CREATE)
             ret[nsteps++] = (struct step){ a, DROP };
