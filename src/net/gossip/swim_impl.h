@@ -126,6 +126,8 @@ struct kap_swim {
         unsigned seconds; /* in which it was received */
         int64_t first_ns, last_ns;
     } rival; /* a process at another address that has our name */
+
+    uint32_t reclaimed; /* the incarnation of an earlier life whose leave is still to be sent; 0: none */
     struct {
         uint64_t name_hash;
         int64_t until_ns;

@@ -168,6 +168,22 @@ void swim_send_all(struct kap_swim *s)
     s->report = true;
 }
 
+/* A stock agent that misses the leave of an earlier life keeps its address for good, and ours do not pass that leave on. */
+static void send_earlier_leave(struct kap_swim *s)
+{
+    const struct kap_str self = swim_name(s->self);
+    const struct kap_wire_accusation left = { .from = self, .node = self, .incarnation = s->reclaimed };
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_wire_put(&b, (uint8_t)KAP_WIRE_DEAD, &kap_wire_accusation_desc, &left);
+    for (size_t i = 0; i < s->n_ring; i++) {
+        if (s->ring[i] == s->self || s->ring[i]->pub.role == KAP_SWIM_MEMBER)
+            continue;
+        swim_send_bare(s, &s->ring[i]->pub.addr, kap_buf_str(&b), false);
+        s->report = true; /* It handles alive messages first, so it needs a later one. */
+    }
+    s->reclaimed = 0;
+}
+
 void swim_send_all_tick(struct kap_swim *s)
 {
     if (!s->report || s->now_ns < s->send_all_ns)
@@ -176,6 +192,8 @@ void swim_send_all_tick(struct kap_swim *s)
     s->send_all_ns = s->now_ns + s->cfg.gossip_interval_ns;
     if (s->leave != LEAVE_NO)
         return;
+    if (s->reclaimed)
+        send_earlier_leave(s);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_alive(s->self, &b);
     for (size_t i = 0; i < s->n_ring; i++) {
@@ -232,6 +250,7 @@ void swim_reclaim_name(struct kap_swim *s, uint32_t old_incarnation)
     const struct kap_str self = swim_name(s->self);
     const struct kap_wire_accusation left = { .from = self, .node = self, .incarnation = old_incarnation };
     swim_broadcast_accusation(s, KAP_WIRE_DEAD, KAP_STR("\0earlier life"), &left);
+    s->reclaimed = old_incarnation;
     if (s->incarnation < old_incarnation)
         s->incarnation = old_incarnation;
     swim_announce_self(s);
