@@ -284,6 +284,7 @@ class InputLog(unittest.TestCase):
         self.server.kill()
         shutil.rmtree(log)
         earlier.rename(log)
+        (log.parent / 'checkpoints/t.checkpoint').unlink(missing_ok=True)  # The task's first one may have that query as made too.
         has_ended.set()
         self.server.start()
         wait_for('a later alert', lambda: any(d.event['time'] > ends[0] for d in sink.all()))
