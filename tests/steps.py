@@ -125,6 +125,14 @@ def check(b: Builds, seed: int) -> list[Step]:
             Step('walk-through', Load.QUIET, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
 
 
+def split_simulations(b: Builds, seed: int) -> dict[str, str]:
+    """10,000 seeds take a simulator up to three hours, so each thousand is a step. The first one also has the scenarios."""
+    seeded_tests = dict.fromkeys(SIMULATORS, 'random_*') | {'delivery': '*_runs', 'membership': 'after_any_faults_*'}
+    return {f'sim/{name}.{piece}': f'KAP_SOAK=1 KAP_SEED={seed + 1000 * piece} KAP_SEEDS=1000 {b.release}/tests/sim/sim_{name}'
+                                   + (f" '{tests}'" if piece else '')
+            for piece in range(10) for name, tests in seeded_tests.items()}
+
+
 def soak(b: Builds, seed: int) -> list[Step]:
     long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10', 'apply': f'KAP_SEED={seed}', 'time': f'KAP_SEED={seed}',
                   'groups': f'KAP_SEED={seed}'}
@@ -134,10 +142,10 @@ def soak(b: Builds, seed: int) -> list[Step]:
                  'churn': f'{b.release}/tests/soak/soak_churn 1000000',
                  'moving-states': f'KAP_SEED={seed} KAP_SEEDS=2000 {b.debug}/tests/unit/test_engine_moving',
                  'alert-table': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.debug}/tests/unit/test_state_model',
-                 **{f'sim/{name}': f'KAP_SOAK=1 KAP_SEED={seed} KAP_SEEDS=10000 {b.release}/tests/sim/sim_{name}' for name in SIMULATORS},
                  'sim/sanitizers': f'meson test -C {b.debug} --no-rebuild --print-errorlogs --suite sim --num-processes 1 '
                                    '--timeout-multiplier 8',
-                 'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"'}
+                 'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"',
+                 **split_simulations(b, seed)}
     waiting = {'unit': f'KAP_SOAK=1 {unit_tests(b)}',
                'golden': f'KAP_SOAK=1 scripts/run-golden {b.release}',
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The scripts that check the project: they find planted faults, count skipped steps, and leave nothing behind."""
+import json
 import os
 import pathlib
 import signal
@@ -55,6 +56,11 @@ class Checks(unittest.TestCase):
         for command, options, code in ('false', [], 1), ('false', ['--continue'], 1), ('true', ['--continue'], 0), ('false', ['--continue'], 0):
             lines = self.start_runner(command, options=options).communicate()[0].splitlines()
             self.assertEqual(lines[-1], f'{1 - code} passed, {code} failed, 1 skipped')
+
+    def test_a_run_keeps_the_results_of_a_run_beside_it(self):
+        record = self.folder / 'steps/quick.json'
+        self.start_runner(f"""echo '{{"other": {{"passed": true, "seconds": 1}}}}' >{record}""").communicate()
+        self.assertEqual([result['passed'] for result in json.loads(record.read_text()).values()], [True, True])
 
     def test_ctrl_c_leaves_no_file_and_no_process(self):
         pipe = self.folder / 'pipe'
