@@ -10,9 +10,9 @@ GRACE = 12.0        # seconds that a cluster has to notice a change
 
 
 class Watch(threading.Thread):
-    def __init__(self, cluster: Cluster, endpoint: Receiver) -> None:
+    def __init__(self, cluster: Cluster, endpoint: Receiver, is_balanced: bool) -> None:
         super().__init__(daemon=True)
-        self.cluster, self.endpoint = cluster, endpoint
+        self.cluster, self.endpoint, self.is_balanced = cluster, endpoint, is_balanced
         self.asked, self.untrue = 0, []
         self.began = time.monotonic()
         self.changed = self.began       # when something was last done to the cluster; infinite while it is
@@ -41,7 +41,13 @@ class Watch(threading.Thread):
         troubles = self.troubled(member)
         problems = [line.partition(': ')[2] for line in text.splitlines() if line.startswith('Problem: ')]
         others = [name for name in troubles if name not in ('endpoint', member.name)]
-        may_be_named = others + [m.name for m in self.cluster.members if m.trouble]
+        members = self.cluster.members
+        may_be_named = [m.name for m in members if m.trouble] + others
+        if self.is_balanced and 2 * len(others) > len(members):  # A minority refuses the balancer's writes.
+            may_be_named.append('[DataStopped]')
+        # `status` includes the problems of the members that it reaches, and so a link that is down between two of them.
+        may_be_named += [a.name for a in members for b in members if member not in (a, b) and b.name not in others
+                         and a.network.parted(a.name, b.name)]
         said = ''
         if troubles and code == 0:
             said = 'all is well'
