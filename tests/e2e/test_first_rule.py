@@ -276,6 +276,8 @@ class Receivers(Page):
         self.fill('match', '"team" == "db"')
         self.b.sees('in double quotes is the name of a tag')
         self.fill('match', '"team" == \'db\'')
+        self.b.until('!document.body.innerText.includes("in double quotes is the name")', 10)  # The buttons move when it goes.
+        self.b.eval('document.querySelector("dialog[open]").click()')  # A click beside the form does not discard it.
         self.click('Only save')
         self.b.sees('webhook is saved')
         self.assertTrue(self.member.get('/alerts/topics/ops/handlers/webhook')['always-end'])

@@ -7,18 +7,26 @@ export function Dialog({
   label,
   close,
   children,
-  wide
+  wide,
+  stays
 }: {
   label: string
   close: () => void
   children: ComponentChildren
   wide?: boolean
+  stays?: boolean // after a click beside it, which would discard what was typed
 }) {
   const ref = useRef<HTMLDialogElement>(null)
   // At once: the next key is for the dialog.
   useLayoutEffect(() => ref.current?.showModal(), [])
   return (
-    <dialog ref={ref} class={wide ? 'wide' : ''} aria-label={label} onClose={close} onClick={(e) => e.target === ref.current && close()}>
+    <dialog
+      ref={ref}
+      class={wide ? 'wide' : ''}
+      aria-label={label}
+      onClose={close}
+      onClick={(e) => !stays && e.target === ref.current && close()}
+    >
       {children}
     </dialog>
   )

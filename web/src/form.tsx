@@ -31,7 +31,7 @@ export function FormDialog(props: {
   end: ComponentChildren
 }) {
   return (
-    <Dialog label={props.title} close={props.close} wide>
+    <Dialog label={props.title} close={props.close} wide stays>
       <form
         class="pad settings"
         onSubmit={(e) => {
