@@ -314,6 +314,15 @@ static bool is_misnamed_folder(enum definition_kind kind, const char *name)
            (strcasecmp(name, right->folder) == 0 || strncasecmp(name, right->one, strlen(right->one)) == 0);
 }
 
+/* Repositories have other YAML files at their top, so the content decides. */
+static bool is_stray_rule_file(const char *path)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_error err;
+    return wanted_here(RULE_FILES, path) && kap_program_read(path, &text, &err) == KAP_OK && text.n > 0 &&
+           strstr(text.p, "groups:") && strstr(text.p, "alert:") && strstr(text.p, "expr:");
+}
+
 void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char *path, const char *message), void *ctx)
 {
     for (int kind = 0; kind <= RULE_FILES; kind++) {
@@ -325,6 +334,9 @@ void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char
             KAP_AUTO_FREE char *path = kap_asprintf("%s/%s/", dir, e->d_name);
             if (is_misnamed_folder((enum definition_kind)kind, e->d_name) && access(path, F_OK) == 0)
                 fn(ctx, path, hint);
+            KAP_AUTO_FREE char *file = kap_asprintf("%s/%s", dir, e->d_name);
+            if (kind == RULE_FILES && is_stray_rule_file(file))
+                fn(ctx, file, "it is not read: rule files belong in the folder " KAP_RULES_FOLDER);
         }
         for (const struct dirent *e; files && (e = readdir(files)) != NULL;) {
             KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
@@ -383,7 +395,8 @@ enum kap_status definitions_read(const char *dir, struct definitions *ret, struc
     struct definitions all = { 0 };
     DIR *there = opendir(dir);
     if (!there)
-        return kap_fail(err, KAP_EIO, "cannot read %s: %s", dir, strerror(errno));
+        return kap_fail(err, KAP_EIO, "cannot read %s: %s%s", dir, strerror(errno),
+                        errno == ENOTDIR ? "; give the directory that has folders such as tasks and rules" : "");
     closedir(there);
     enum kap_status st = read_rule_files(dir, &all, err);
     for (int kind = 0; kind < DEFINITION_KINDS && st == KAP_OK; kind++)

@@ -114,9 +114,10 @@ class Mistakes(unittest.TestCase):
             self.assertTrue(self.a.get('/alerts/topics/t/handlers/pager')['always-end'])
         for match, said in ('"level" == \'CRITICAL\'', 'is a tag'), ('"host" == \'h*\'', 'no wildcard'):
             self.assertIn(said, self.run_client('check', self.write_files({'handlers/p.yaml': {**pager, 'match': match}})))
-        misnamed = self.write_files({'handler/p.yaml': pager, 'tasks/cpu.tickscript': ''})
+        misnamed = self.write_files({'handler/p.yaml': pager, 'tasks/cpu.tickscript': '',
+                                     'shop.yml': 'groups: [{name: g, rules: [{alert: Down, expr: up == 0}]}]'})
         for command in 'check', 'apply':
-            self.assertRegex(self.run_client(command, misnamed), r'tickscript: warning.*\n.*handler/: warning')
+            self.assertRegex(self.run_client(command, misnamed), r'tickscript: warning.*\n.*handler/: warning.*\n.*shop.yml: warning.* folder rules')
         self.assertIn('removes ALL', self.run_client('apply', '-plan', '-prune', misnamed))
         for database in 'machine', 'machine.autogen':
             self.assertEqual('warning' in self.a.client('kapacitor-ctl', 'equal-points', 'each', database)[1], '.' in database)
