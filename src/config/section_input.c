@@ -23,9 +23,10 @@ static enum kap_status check(const void *config, struct kap_error *err)
     const struct kap_config_input *c = config;
     uint64_t bytes;
     if (!kap_size_parse(c->size, &bytes) || (bytes && bytes < LEAST_BYTES))
-        return kap_fail(err, KAP_EINVAL,
-                        "size must be \"0\" or a size of at least \"1m\", such as \"1g\", got \"%.*s\"",
-                        KAP_STR_ARG(c->size));
+        return kap_fail(
+            err, KAP_EINVAL,
+            "size must be \"0\", or a whole number with a unit and at least \"1m\", such as \"1g\", got \"%.*s\"",
+            KAP_STR_ARG(c->size));
     return c->age_ns < 0 ? kap_fail(err, KAP_EINVAL, "age must not be negative") : KAP_OK;
 }
 

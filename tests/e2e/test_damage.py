@@ -45,7 +45,7 @@ def sixteen_bytes(data):
 
 
 WAYS = (emptied, cut, zeros_at_the_end, sixteen_bytes)
-# Damage that cannot be told from a file in its normal state. docs/reference/data-dir.md lists it.
+# Damage that cannot be told from a file in its normal state. docs/internals/server.md lists it.
 UNNOTICED = {('catalog.db-wal', emptied), ('alert.db-wal', emptied), ('replay.db-wal', emptied), ('alert.db-redo0', emptied)}
 UNNOTICED |= {('input/*.open', emptied), ('input/*.open', cut)}
 # These hold no records: without them, ages are taken from the wall clock.

@@ -115,7 +115,7 @@ class Page(unittest.TestCase):
 
     def save(self, name):
         self.click('Save')
-        self.click('Save and start')
+        self.click('Save and enable')
         self.b.sees('Your name')
         self.b.type('ann\n')
         self.b.sees(f'{name} runs.')

@@ -1,4 +1,4 @@
-/* What an answer of InfluxDB to a write means: the table of docs/guides/influxdb.md. A function of the answer alone. */
+/* What an answer of InfluxDB to a write means: the table of docs/internals/influxdb.md. A function of the answer alone. */
 #ifndef KAP_NET_INFLUXDB_VERDICT_H
 #define KAP_NET_INFLUXDB_VERDICT_H
 

@@ -136,7 +136,7 @@ export function Review({
             <Button
               main
               hint="Ctrl Enter"
-              label={id ? 'Save' : 'Save and start'}
+              label={id ? 'Save' : 'Save and enable'}
               disabled={disabled || (!id && !name.trim())}
               act={() => act(save)}
             />

@@ -118,7 +118,7 @@ const told = (c: Change, deliveries: Delivery[]): string =>
     ? 'silenced'
     : deliveries
         .filter((d) => d.topic === c.topic && d.event === c.id && d.level === c.level && d.time === c.time)
-        .map((d) => `${d.handler} ${d.state === 'sent' ? took(d.duration) : 'did not take it'}`)
+        .map((d) => `${d.handler} ${d.state === 'sent' ? took(d.duration) : 'did not accept it'}`)
         .join(', ')
 
 export function Changes({ task, field }: { task: string; field?: string | undefined }) {
