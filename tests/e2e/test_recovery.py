@@ -272,7 +272,8 @@ class Recovery(MembersWithATask):
         time.sleep(5)  # After 4 s the other member continues alone.
         a.kill(signal.SIGCONT)
         wait_for('it takes the state', lambda: a.stats('kapacitor_handover')['taken'] > taken)
-        self.points(11, 12)
+        self.points(11, 11, [b])
+        self.points(12, 12)
         self.expect_count(12)
         self.points(13, 13, [a])
         a.kill(signal.SIGSTOP)
