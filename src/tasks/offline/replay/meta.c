@@ -19,13 +19,25 @@ static const char *const migrations[] = {
     "CREATE TABLE meta (kind INTEGER NOT NULL, id TEXT NOT NULL, json TEXT NOT NULL, PRIMARY KEY (kind, id))"
     " WITHOUT ROWID;",
 };
+/* The checksum is a member of the object, so that release 0.3.0 still opens the file. Its rows have none. */
+static const char *const damaged_rows[] = {
+    ("meta WHERE CASE WHEN json_valid(json) THEN json ->> 'sum' <> kap_sum(kind, id, json_remove(json, '$.sum'))"
+     " ELSE TRUE END"),
+    NULL
+};
 static const char *const statements[] = {
-    [PUT] = "INSERT INTO meta (kind, id, json) VALUES (?1, ?2, ?3)"
+    [PUT] = "INSERT INTO meta (kind, id, json) VALUES (?1, ?2, json_set(?3, '$.sum', kap_sum(?1, ?2, json(?3))))"
             " ON CONFLICT (kind, id) DO UPDATE SET json = excluded.json",
     [DROP] = "DELETE FROM meta WHERE kind = ?1 AND id = ?2",
 };
-static const struct kap_db_schema schema = { "replay", migrations, KAP_COUNT(migrations), statements,
-                                             KAP_COUNT(statements) };
+static const struct kap_db_schema schema = {
+    .name = "replay",
+    .migrations = migrations,
+    .nmigrations = KAP_COUNT(migrations),
+    .statements = statements,
+    .nstatements = KAP_COUNT(statements),
+    .damaged_rows = damaged_rows,
+};
 
 #define SHUTDOWN "unexpected Kapacitor shutdown"
 #define STREAM_SUFFIX ".srpl"

@@ -10,6 +10,7 @@
 #include "test.h"
 
 #include <pthread.h>
+#include <sqlite3.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -196,6 +197,34 @@ TEST_WITH(what_is_known_survives_a_restart, set_up, tear_down)
     STR_EQ(rep.recording, "kept");
     OK(kap_recording_delete(t.replays, KAP_STR("kept"), &err), &err);
     FAILS(kap_recording_get(t.replays, KAP_STR("kept"), t.arena, &list[0], &err), &err, "no recording exists");
+}
+
+TEST_WITH(only_damaged_rows_are_dropped, set_up, tear_down)
+{
+    static const char *const ids[] = { "intact", "old", "changed", "cut" };
+    record_stream("kept");
+    for (size_t i = 0; i < KAP_COUNT(ids); i++) {
+        struct kap_replay_request rq = {
+            .kind = KAP_REPLAY_RECORDING, .id = kap_str(ids[i]), .task = KAP_STR("t"), .recording = KAP_STR("kept")
+        };
+        (void)replayed(&rq);
+    }
+    kap_replays_free(t.replays);
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/replay.db", t.dir);
+    sqlite3 *db;
+    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(db,
+                                  "UPDATE meta SET json = json_remove(json, '$.sum') WHERE id = 'old';"
+                                  "UPDATE meta SET json = replace(json, 'kept', 'kelp') WHERE id = 'changed';"
+                                  "UPDATE meta SET json = substr(json, 2) WHERE id = 'cut'",
+                                  NULL, NULL, NULL),
+                     SQLITE_OK);
+    sqlite3_close(db);
+    open_service();
+    for (size_t i = 0; i < KAP_COUNT(ids); i++) {
+        struct kap_replay rep;
+        assert_int_equal(kap_replay_get(t.replays, kap_str(ids[i]), t.arena, &rep, NULL) == KAP_OK, i < 2);
+    }
 }
 
 TEST_WITH(a_recording_that_runs_ends_with_the_server_and_with_its_deletion, set_up, tear_down)
