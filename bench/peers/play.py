@@ -55,7 +55,7 @@ class Run:
         self.probing = False
         self.lag: dict[int, float] = dict.fromkeys(self.nodes, PAST)    # from a sample's time to its acceptance
         self.lags: list[float] = []
-        self.result: dict[str, Any] = {'stack': stack, 'phases': [], 'probes': [], 'notifications': [], 'refused': 0}
+        self.result: dict[str, Any] = {'stack': stack, 'nodes': len(self.nodes), 'phases': [], 'probes': [], 'notifications': [], 'refused': 0}
 
     def start(self, *nodes: int) -> None:
         for n in nodes:

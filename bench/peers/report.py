@@ -4,6 +4,8 @@ import statistics
 from typing import Any
 
 COLUMNS = ['alerts', 'lost', 'not resolved', 'repeated', 'false resolutions', 'false alerts']
+OURS = 'kapacitor', 'rule-files'
+MAX_LAG = 1     # seconds from a sample's time to its acceptance, in the median of the quiet phase
 Result = dict[str, Any]
 
 
@@ -42,6 +44,33 @@ def judge(run: Result) -> tuple[dict[str, collections.Counter[str]], dict[str, l
     return counts, delays
 
 
+def summarize_run(run: Result) -> Result:
+    """The costs and the lag of the quiet phase, the counts of the whole run, and the delays by phase."""
+    counts, delays = judge(run)
+    quiet = next(p for p in run['phases'] if p['name'] == 'quiet')
+    seconds = quiet['end'] - quiet['begin']
+    return {'series': run['series'], 'nodes': run['nodes'], 'quiet_s': seconds, 'cpu_percent': 100 * quiet['cpu_s'] / seconds,
+            'mib': quiet['mib'], 'lag_s': quiet['lag'], 'repeated in partition': counts['partition']['repeated'],
+            'lost in outages': counts['restart-all']['lost'] + counts['kill-all']['lost'],
+            **{column: sum(of_phase[column] for of_phase in counts.values()) for column in COLUMNS},
+            **{f'median delay {phase}': statistics.median(times) for phase, times in delays.items()},
+            **{f'longest delay {phase}': max(times) for phase, times in delays.items()}}
+
+
+def find_problems(run: Result) -> list[str]:
+    """The reasons why a run does not count. What a peer loses is a figure, and so are our repeats, which the guarantees allow."""
+    figures, problems = summarize_run(run), []
+    if run['stack'] == 'rule-files':    # A query cannot find samples that reach the restarted stores after it.
+        figures['lost'] -= figures['lost in outages']
+    if run['stack'] in OURS:
+        problems += [f'{figures[column]} {column}' for column in COLUMNS if column not in ('alerts', 'repeated') and figures[column]]
+    if 'median delay quiet' not in figures:
+        problems.append('no alert of the quiet phase was notified')
+    if figures['lag_s'] > MAX_LAG:
+        problems.append(f'the samples were {figures["lag_s"]:.1f} s late: the machine is too busy')
+    return problems
+
+
 def row(*cells: object) -> None:
     print('| ' + ' | '.join(map(str, cells)) + ' |')
 
@@ -60,8 +89,8 @@ def print_part(name: str, runs: list[Result]) -> None:
     row('stack', '% of a core for each node, while quiet', 'resident MiB', 'requests refused')
     row(*['---'] * 4)
     for run in runs:
-        quiet = next(p for p in run['phases'] if p['name'] == 'quiet')
-        row(run['stack'], f'{100 * quiet["cpu_s"] / (quiet["end"] - quiet["begin"]):.1f}', f'{quiet["mib"]:.0f}', run['refused'])
+        figures = summarize_run(run)
+        row(run['stack'], f'{figures["cpu_percent"]:.1f}', f'{figures["mib"]:.0f}', run['refused'])
     print()
     row('stack', 'phase', *COLUMNS, 'delay, s: median', 'longest', 'lag of samples, s', 'load')
     row(*['---'] * (len(COLUMNS) + 6))
