@@ -72,9 +72,10 @@ check: setup-check $(PLAIN)/has-test-tools $(DEBUG)/build.ninja
 soak: setup-soak debug $(RELEASE)/has-test-tools
 	@scripts/run-tests soak $(DEBUG) $(RELEASE) $(if $(filter-out 0,$(CONTINUE)),--continue)
 
-bench: build
+# With REFERENCE, the kapacitord of Kapacitor 1.5.7, it writes bench/RESULTS.md.
+bench: build $(if $(REFERENCE),setup-soak)
 	@scripts/compile $(RELEASE)
-	@bench/run $(RELEASE)
+	@bench/run $(RELEASE) $(if $(REFERENCE),--reference "$(REFERENCE)") $(if $(filter-out 0,$(CONTINUE)),--continue)
 bench-check: setup-check $(RELEASE)/build.ninja
 	@scripts/compile $(RELEASE) bench/bench-parse bench/bench-tasks
 	@bench/check $(RELEASE)

@@ -1,0 +1,57 @@
+"""The parts of the measurement for RESULTS.md: their sizes, their order, and what makes a result wrong."""
+from argparse import Namespace
+from collections.abc import Callable
+from typing import Any
+
+from .programs import NoFigures, run_program
+from .workloads import Medians, check_workloads, run_workloads
+
+HOSTS, MORE_HOSTS, SITE_MINUTES = 300, 1000, '10..12'
+# By the share of their points that the reference gets. With all points it would take several minutes more.
+WORKLOADS = {.25: 'ingest,threshold,window_mean,eval_chain,join', 1: 'alert_storm,window_memory,alert_latency'}
+COST_STACKS = 'kapacitor,prometheus,victoria'  # Two cores have no room for the three further Prometheus of rule-files.
+COPIED_POINTS = 500_000
+HEAD_START = 90  # seconds. The faults then end before the measured minutes of the sites.
+
+
+def measure_site(hosts: int, *servers: object) -> Any:
+    """The first server is ours. The findings of the reference are published with its figures."""
+    found = run_program('site', *servers, '--hosts', hosts, '--minutes', SITE_MINUTES, within_minutes=16, check=False)
+    if not found[0]['right']:
+        raise NoFigures('the judge found: ' + ', '.join(found[0]['findings']))
+    if not all('cpu_us' in server for server in found):
+        raise NoFigures('a server did not get to the end')
+    return found
+
+
+def measure_workloads(options: Namespace) -> dict[str, Medians]:
+    ours = run_workloads(options, options.daemon, ','.join(WORKLOADS.values()), 1, options.repeats)
+    check_workloads(ours)
+    reference: Medians = {}
+    for scale, names in WORKLOADS.items():
+        reference |= run_workloads(options, options.reference, names, scale, options.reference_repeats)
+    return {'ours': ours, 'reference': reference}
+
+
+def measure_copying(options: Namespace) -> dict[str, Any]:
+    found = run_program('writes', options.daemon, options.reference, '--points', COPIED_POINTS, '--runs', 1, within_minutes=6)
+    return {'points': COPIED_POINTS, **found}
+
+
+# The parts of a stage run at the same time.
+STAGES: list[dict[str, Callable[[Namespace], Any]]] = [
+    {'faults': lambda options: run_program('peers/run', options.build, 'faults', within_minutes=16)['faults'],
+     'site': lambda options: measure_site(HOSTS, options.build, options.reference),
+     'site-cluster': lambda options: measure_site(HOSTS, f'{options.build}:3'),
+     'site-large': lambda options: measure_site(MORE_HOSTS, options.build)},
+    {'cost': lambda options: run_program('peers/run', options.build, 'cost', '--stacks', COST_STACKS, within_minutes=11)['cost']},
+    {'workloads': measure_workloads},
+    {'cluster': lambda options: run_program('cluster', options.build, 'latency', 'file', 'http', 'points', '--runs', 1, within_minutes=5)},
+    {'copying': measure_copying},
+]
+PARTS = [name for stage in STAGES for name in stage]
+
+
+def choose_delay(name: str, together: list[str]) -> int:
+    """The seconds from the begin of its stage to that of a part."""
+    return HEAD_START if name != 'faults' and 'faults' in together else 0
