@@ -250,12 +250,13 @@ class Failures(unittest.TestCase):
         members[0].post('/alerts/topics/t/handlers', {'id': 'sum', 'kind': 'aggregate', 'options': {
             'interval': 2_000_000_000, 'topic': 'sum', 'message': '{{.Count}}'}})
         wait_for('all have the handlers', lambda: all(len(m.get('/alerts/topics/t/handlers')['handlers']) == 2 for m in members))
-        lines = []
+        lines, confirmed = [], dict.fromkeys(members, 0)
 
         def change(running):
             lines.extend(f'm,id=x v={20 * (n % 2)} {n}' for n in range(len(lines) + 1, len(lines) + 4))
             for member in running:
-                member.write('\n'.join(lines), 'd', 'r', 's')  # with all that it may have missed
+                member.write('\n'.join(lines[confirmed[member]:]), 'd', 'r', 's')  # with those that it has missed
+                confirmed[member] = len(lines)
             wait_for('the events arrive', lambda: len(self.sink.all()) >= len(lines), 30)
         for together in True, False:
             change(members)
