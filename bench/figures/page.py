@@ -40,7 +40,7 @@ def render_sizing(*sites: list[Figures]) -> str:
     return f'''The same site is the basis for [sizing machines](../docs/start/install.md#sizing).
 A cluster's figures are those of its costliest member.
 
-{compare_columns(columns, SITE_ROWS | {'input_log': 'of these, in the input log'})}'''
+{compare_columns(columns, SITE_ROWS | {'input_log': 'of these, in the input log', 'sent': 'bytes sent to other members for a point'})}'''
 
 
 def render_faults(stacks: Figures) -> str:
