@@ -24,9 +24,10 @@ if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
     add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: ['c', 'cpp'])
 endif
 
-# libbacktrace comes with GCC, in a folder of headers that Clang does not search.
+# libbacktrace comes with GCC, in a folder of headers that Clang must not search: it would take GCC's stdatomic.h from there.
 if cc.get_id() == 'clang'
-    add_project_arguments('-idirafter', run_command('gcc', '-print-file-name=include', check: true).stdout().strip(), language: 'c')
+    configure_file(input: run_command('gcc', '-print-file-name=include/backtrace.h', check: true).stdout().strip(),
+                   output: 'backtrace.h', copy: true)
 endif
 
 # Files and lines are enough for the reports of sanitizers. Tracking variables for a debugger takes a quarter of the compiler's time.
