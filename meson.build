@@ -26,8 +26,8 @@ endif
 
 # libbacktrace comes with GCC, in a folder of headers that Clang must not search: it would take GCC's stdatomic.h from there.
 if cc.get_id() == 'clang'
-    configure_file(input: run_command('gcc', '-print-file-name=include/backtrace.h', check: true).stdout().strip(),
-                   output: 'backtrace.h', copy: true)
+    run_command('cp', '-p', run_command('gcc', '-print-file-name=include/backtrace.h', check: true).stdout().strip(),
+                meson.current_build_dir(), check: true)
 endif
 
 # Files and lines are enough for the reports of sanitizers. Tracking variables for a debugger takes a quarter of the compiler's time.
