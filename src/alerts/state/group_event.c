@@ -232,6 +232,13 @@ size_t kap_group_count_omitted(const struct kap_event *group)
     return group->nfields && group->fields[0].v.type == KAP_INT ? (size_t)group->fields[0].v.i : 0;
 }
 
+static uint64_t parse_address(struct kap_str id)
+{
+    KAP_AUTO_FREE char *text = kap_strndup(id.p, id.n);
+    return kap_str_has_prefix(id, KAP_STR(KAP_GROUP_ID_PREFIX)) ? strtoull(text + strlen(KAP_GROUP_ID_PREFIX), NULL, 16)
+                                                                : 0;
+}
+
 void kap_event_spread_result(const struct kap_event *ev, struct kap_str handler, enum kap_send_result result,
                              int64_t wall_ns, void (*fn)(void *ctx, const struct kap_notification_result *r), void *ctx)
 {
@@ -245,6 +252,7 @@ void kap_event_spread_result(const struct kap_event *ev, struct kap_str handler,
         fn(ctx, &r);
         return;
     }
+    r.group = parse_address(ev->id);
     for (size_t i = 0; i < ev->nrows; i++) {
         const struct kap_grouped_alert a = kap_group_get_alert(ev, i);
         r.row.id = a.id;

@@ -377,13 +377,15 @@ void kap_table_note_former(struct kap_topics *ts, const struct kap_alert_receipt
 }
 
 /* Of the receipts of a handler, one waits for the notification. That of a former address may have had one with the same tag. If
- * a later notification has replaced it, the newest receipt counts. */
+ * a later notification has replaced it, the newest receipt counts. The result of a group says nothing about another group. */
 static struct kap_alert_receipt *receipt_with(const struct kap_occurrence *o, const struct kap_notification_result *n)
 {
     struct kap_alert_receipt *found = NULL;
     for (size_t i = 0; i < o->nreceipts; i++) {
         struct kap_alert_receipt *r = &o->receipts[i];
         KAP_AUTO_BUF struct kap_buf name = { 0 };
+        if (n->group && n->group != r->destination.address)
+            continue;
         if (r->is_former)
             kap_buf_addf(&name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)),
                          (unsigned long long)r->destination.address);

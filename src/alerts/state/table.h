@@ -86,6 +86,7 @@ struct kap_notification_result {
     enum kap_level level;
     enum kap_send_result result; /* none: it was dropped */
     int64_t wall_ns;
+    uint64_t group; /* the address of the group whose message it was; 0: none, or not known */
 };
 /* On every member when a delivery has ended; on the leader also after a failed attempt, which the driver then logs as a
  * change of the row if this function returns true. True: lists show another result now. */

@@ -134,6 +134,23 @@ WORLD_TEST(a_refused_message_is_sent_again_when_the_handler_changes)
     SENT(w, "chat:CRITICAL(x y)");
 }
 
+WORLD_TEST(a_success_at_the_former_destination_does_not_count_for_the_new_one)
+{
+    w->is_stalled = true;
+    define(w, "t", "h", "pager", "pager", GROUP ", repeat: 5m");
+    raise_each(w, "x", KAP_LEVEL_CRITICAL);
+    advance(w, INTERVAL_NS + KAP_MINUTE);
+    define(w, "t", "h", "chat", "chat", GROUP);
+    advance(w, KAP_MINUTE);
+    w->refusing = "chat";
+    w->is_stalled = false;
+    settle(w);
+    kap_buf_reset(&w->sent);
+    define(w, "t", "h", "chat", "chat", GROUP);
+    advance(w, INTERVAL_NS);
+    SENT(w, "chat:CRITICAL(x)");
+}
+
 WORLD_TEST(alerts_that_do_not_fit_follow_in_the_next_message)
 {
     enum { LONG_BYTES = 3 << 20 };
