@@ -74,12 +74,12 @@ struct kap_event *kap_event_derive(struct kap_event *ev, struct kap_str topic)
 {
     struct kap_event *d = kap_event_new();
     struct kap_arena *arena = d->arena;
-    *d = *ev;
+    *d = kap_event_borrow(ev); /* also without the source, which depends on the topic */
     atomic_init(&d->refs, 1);
     d->arena = arena;
     d->topic = kap_arena_str(d->arena, topic);
     d->packed = KAP_STR("");
-    memset(d->source, 0, sizeof d->source); /* the source depends on the topic */
+    memcpy(d->key, ev->key, sizeof d->key);
     d->origin = kap_event_ref(ev->origin ? ev->origin : ev);
     return d;
 }
