@@ -110,10 +110,10 @@ async function bundle() {
   return { scripts, style: result.outputFiles.find((f) => f.path.endsWith('.css')).text.trim(), inputs: Object.keys(inputs) }
 }
 
-/* As gzip, but smaller. */
+/* As gzip, but smaller. Further passes over the large libraries would take seconds. */
 async function pack(text) {
   const { gzipAsync } = await import('@gfx/zopfli')
-  return gzipAsync(new TextEncoder().encode(text), { numiterations: 1 })
+  return gzipAsync(new TextEncoder().encode(text), { numiterations: text.length < 100_000 ? 5 : 1 })
 }
 
 function page(style) {
