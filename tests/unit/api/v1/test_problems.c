@@ -11,7 +11,7 @@
 #include "stream/nodes/nodes.h"
 #include "tasks/task.h"
 
-static int64_t now_ns;
+static _Atomic int64_t now_ns;
 static int64_t now(void *ctx)
 {
     return now_ns;
