@@ -112,10 +112,10 @@ static void note_full(struct reading *r, struct event *e)
     event_note(r, e, "it is left out, because a calendar may have at most %d repetitions", KAP_CALENDAR_ENTRIES);
 }
 
-/* A change without a title or an attendee only moves the repetition. */
+/* A change without a title or an attendee only moves the repetition. The stand-in for a main event names nobody. */
 static struct event *naming(struct event *change, struct event *main)
 {
-    return change->has_names || !main ? change : main;
+    return change->has_names || !main->source ? change : main;
 }
 
 static const struct future *future_at(const struct series *s, int64_t local_s)

@@ -62,6 +62,13 @@ TEST(repeated_entries_with_exceptions_and_changes)
           "2027-04-05T07:00:00Z/2027-04-05T15:00:00Z ann 1\n");
 }
 
+TEST(a_change_without_a_title_and_a_main_event_names_nobody)
+{
+    check(HEAD "BEGIN:VEVENT\nUID:1\nRECURRENCE-ID:20270322T090000Z\nDTSTART:20270323T090000Z\nDURATION:PT1H\n"
+               "END:VEVENT\n" TAIL,
+          "", "2027-03-23T09:00:00Z/2027-03-23T10:00:00Z \n");
+}
+
 /* Whole days and times without a zone are those of the schedule. */
 TEST(times_without_a_zone)
 {
