@@ -42,7 +42,7 @@ struct node {
 struct write {
     int id, node;
     struct version v;
-    bool acknowledged, refused, excused;
+    bool acknowledged, refused, excused, is_stamp_reused;
     sim_set holders; /* disks that have exactly this */
 };
 
@@ -189,7 +189,8 @@ static void note_holders(struct world *w, const struct node *n, int id)
             x->holders |= sim_one(n->number);
         else
             x->holders &= ~sim_one(n->number);
-        if (x->refused && x->holders && !w->merged[id])
+        if (x->refused && x->holders && (!x->is_stamp_reused || (v->number && v->number == x->v.number)) &&
+            !w->merged[id])
             violated(w, "a refused change of d%02d is on the disk of member %d", id, n->number);
     }
 }
@@ -487,6 +488,9 @@ static void change(struct world *w, int i, int id, bool delete)
     if (status != KAP_OK)
         violated(w, "a change was refused: %s", err.msg);
     x->v = n->shown[id];
+    /* A restart forgets the stamp of a refused change, so a clock that is behind can give it again. */
+    for (struct write *before = w->writes; before < x; before++)
+        before->is_stamp_reused |= before->id == id && before->node == i && before->v.stamp == x->v.stamp;
     rest(n);
 }
 
