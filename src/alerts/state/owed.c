@@ -341,7 +341,9 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
     else if (!is_pinned(h) ||
              ev->level == e->o->level) /* an incident follows the row, and not one of its lower groups */
         note_level(r, ev->level, e->o);
-    e->needs_review |= h->rules.repeat_ns && !e->o->timer && !is_ok;
+    /* The row may have a timer for something that comes after the repetition. */
+    e->needs_review |= h->rules.repeat_ns && !is_ok &&
+                       (!e->o->timer || e->o->wake_ns - e->wall_ns > h->rules.repeat_ns);
     return sends;
 }
 

@@ -191,6 +191,19 @@ static void raise_of_group(struct world *w, const char *group, enum kap_level le
     submit(w, ev);
 }
 
+WORLD_TEST(a_later_timer_of_the_row_does_not_delay_a_repetition)
+{
+    add_handler(w, "chat", ", repeat: 10m");
+    add_handler(w, "pager", ", repeat: 4h");
+    raise_of_group(w, "host=a", KAP_LEVEL_WARNING);
+    raise_of_group(w, "host=b", KAP_LEVEL_OK);
+    advance(w, 11 * KAP_MINUTE);
+    raise_of_group(w, "host=b", KAP_LEVEL_WARNING);
+    kap_buf_reset(&w->sent);
+    advance(w, 11 * KAP_MINUTE);
+    SENT(w, "chat:WARNING");
+}
+
 WORLD_TEST(the_last_group_with_an_id_ends_the_incident)
 {
     add_handler(w, "log", "");
