@@ -329,6 +329,8 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
         /* A review during a hold sets no timer for the hours, and this event may have ended that hold. */
         e->needs_review |= h->rules.nhours && (!r->is_behind || e->has_changed || !e->o->timer);
         r->is_behind = true;
+        if (r->result == KAP_RESULT_REFUSED && e->has_changed && !is_ok) /* The refusal was that of another level. */
+            r->result = KAP_RESULT_NONE;
         return false;
     }
     bool sends = kap_topic_matches_event(e->topic, h, ev);

@@ -415,6 +415,8 @@ static bool note_result(struct kap_alert_receipt *r, const struct kap_notificati
     if (n->result == KAP_RESULT_REFUSED) {
         r->level = r->confirmed;
         r->is_open = r->confirmed != KAP_LEVEL_OK;
+        /* Somebody else may close an incident whose end was refused, so the next problem has to be sent. */
+        r->is_unsure |= n->level == KAP_LEVEL_OK && r->is_open && r->destination.options;
     }
     return r->is_unsure || n->result == KAP_RESULT_REFUSED;
 }

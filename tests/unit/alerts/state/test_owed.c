@@ -191,6 +191,20 @@ static void raise_of_group(struct world *w, const char *group, enum kap_level le
     submit(w, ev);
 }
 
+WORLD_TEST(a_problem_after_a_refused_end_is_sent_when_its_silence_ends)
+{
+    add_handler(w, "pager", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    w->refusing = "pager";
+    raise_level(w, KAP_LEVEL_OK);
+    w->refusing = NULL;
+    silence(w, "{id: s, topic: t, duration: 10m}");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    kap_buf_reset(&w->sent);
+    advance(w, 11 * KAP_MINUTE);
+    SENT(w, "pager:CRITICAL");
+}
+
 WORLD_TEST(a_later_timer_of_the_row_does_not_delay_a_repetition)
 {
     add_handler(w, "chat", ", repeat: 10m");
