@@ -204,6 +204,7 @@ scrape-interval = "1s"\nscrape-timeout = "1s"
         member.config.write_text(member.config.read_text().replace(
             '[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{tasks.parent}"'))
         self.prepare(member.start())
+        wait_for('the start has written the file', (member.folder / 'data/load.json').exists)
         self.pipe = member.folder / 'data/load.json.new'
         os.mkfifo(self.pipe)
         (tasks / 'out.tick').write_text(f'dbrp "machine"."autogen"\n{SOURCE}'
