@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 enum { SOCKET_BUFFER = 512, HISTORY = 400, LINE_BYTES = 200 };
+#define SOON_NS (5 * KAP_MS)
 #define RETRANSMIT_NS (200 * KAP_MS)
 
 enum event_kind { EV_DATAGRAM, EV_WAKE, EV_REQUEST, EV_REPLY, EV_FAILED, EV_SCRIPT };
@@ -45,7 +46,7 @@ struct call {
 };
 
 struct sim_state {
-    struct kap_heap heap;
+    struct kap_heap soon, later; /* Most events are due within SOON_NS, and need not pass the many timeouts. */
     uint64_t order;
     struct node **nodes;
     size_t n_nodes, cap_nodes;
@@ -75,6 +76,12 @@ static int compare_events(const void *a, const void *b)
     return x->order < y->order ? -1 : x->order > y->order;
 }
 
+static struct kap_heap *find_next_heap(struct sim_state *st)
+{
+    const struct event *soon = kap_heap_peek(&st->soon), *later = kap_heap_peek(&st->later);
+    return soon && (!later || compare_events(soon, later) < 0) ? &st->soon : &st->later;
+}
+
 struct sim *sim_new(uint64_t seed)
 {
     struct sim *sim = KAP_NEW(struct sim);
@@ -84,7 +91,8 @@ struct sim *sim_new(uint64_t seed)
     kap_random_seed(&sim->random, seed);
     sim->state = KAP_NEW(struct sim_state);
     sim->state->history = kap_calloc(HISTORY, LINE_BYTES);
-    kap_heap_init(&sim->state->heap, compare_events, NULL);
+    kap_heap_init(&sim->state->soon, compare_events, NULL);
+    kap_heap_init(&sim->state->later, compare_events, NULL);
     return sim;
 }
 
@@ -101,9 +109,10 @@ void sim_free(struct sim *sim)
         return;
     struct sim_state *st = sim->state;
     struct event *ev;
-    while ((ev = kap_heap_pop(&st->heap)))
+    while ((ev = kap_heap_pop(find_next_heap(st))))
         kap_free(ev);
-    kap_heap_done(&st->heap);
+    kap_heap_done(&st->soon);
+    kap_heap_done(&st->later);
     for (size_t i = 0; i < st->n_nodes; i++) {
         drop_held(st->nodes[i]);
         kap_free(st->nodes[i]->held);
@@ -184,7 +193,7 @@ static struct event *schedule(struct sim *sim, int64_t at_ns, enum event_kind ki
         memcpy(ev->bytes, bytes.p, bytes.n);
     if (node >= 0)
         ev->epoch = node_of(sim, node)->epoch;
-    kap_heap_push(&sim->state->heap, ev);
+    kap_heap_push(at_ns < sim->now_ns + SOON_NS ? &sim->state->soon : &sim->state->later, ev);
     return ev;
 }
 
@@ -367,7 +376,7 @@ void sim_resume(struct sim *sim, int node)
     for (size_t i = 0; i < nd->n_held; i++) {
         nd->held[i]->at_ns = sim->now_ns;
         nd->held[i]->order = sim->state->order++;
-        kap_heap_push(&sim->state->heap, nd->held[i]);
+        kap_heap_push(&sim->state->soon, nd->held[i]);
     }
     nd->n_held = nd->held_datagrams = 0;
 }
@@ -468,7 +477,7 @@ static bool hold(struct node *node, struct event *ev)
 
 bool sim_step(struct sim *sim)
 {
-    struct event *ev = kap_heap_pop(&sim->state->heap);
+    struct event *ev = kap_heap_pop(find_next_heap(sim->state));
     if (!ev)
         return false;
     sim->counters.steps++;
@@ -489,7 +498,7 @@ bool sim_step(struct sim *sim)
 
 static int64_t next_event_ns(const struct sim *sim)
 {
-    const struct event *ev = kap_heap_peek(&sim->state->heap);
+    const struct event *ev = kap_heap_peek(find_next_heap(sim->state));
     return ev ? ev->at_ns : INT64_MAX;
 }
 
