@@ -21,6 +21,7 @@ void apart_note_view(struct kap_delivery *d)
 {
     if (d->view.role == LEADS)
         apart_end(d);
+    d->apart.lacks_events |= d->apart.retracts;
     if (d->view.n <= d->nlisted || !d->apart.has_sent)
         return;
     d->apart.has_sent = false;
@@ -102,6 +103,14 @@ bool apart_retracts_proposal(const struct kap_delivery *d, const struct kap_deli
 void apart_end(struct kap_delivery *d)
 {
     d->apart.retracts = false;
+}
+
+/* A member gives the state of a task only when its events are in the log. Those include the retracted ones. */
+void apart_tick(struct kap_delivery *d)
+{
+    if (d->apart.lacks_events && !d->apart.retracts && d->view.role != OUTSIDE && d->input.reader.judges_after &&
+        d->input.reader.judges_after(d->input.reader.ctx))
+        d->apart.lacks_events = false;
 }
 
 enum kap_delivery_side kap_delivery_get_side(const struct kap_delivery *d)

@@ -352,6 +352,7 @@ void kap_delivery_tick(struct kap_delivery *d)
     view_tick(d);
     weight_tick(d);
     input_tick(d);
+    apart_tick(d);
     commands_tick(d);
     calls_tick(d);
     proposals_tick(d);

@@ -397,10 +397,11 @@ struct weight_count {
 };
 
 struct apart {
-    bool has_sent;    /* some chains and records have `sent_apart` */
-    bool retracts;    /* from the leader's request for the changes until the tasks have stopped for the merge */
-    uint64_t since;   /* the last log entry that both sides have */
-    int64_t until_ns; /* the time of the last input in the former log */
+    bool has_sent;     /* some chains and records have `sent_apart` */
+    bool retracts;     /* from the leader's request for the changes until the tasks have stopped for the merge */
+    uint64_t since;    /* the last log entry that both sides have */
+    int64_t until_ns;  /* the time of the last input in the former log */
+    bool lacks_events; /* Its tasks are past the retracted events, and the log may not have these again yet. */
     struct kap_delivery_parting parting;
 };
 
@@ -839,6 +840,7 @@ bool apart_retracts_event(const struct kap_delivery *d, const struct pending *e)
 bool apart_retracts_record(const struct kap_delivery *d, const struct record *r);
 bool apart_retracts_proposal(const struct kap_delivery *d, const struct kap_delivery_event *ev);
 void apart_end(struct kap_delivery *d);
+void apart_tick(struct kap_delivery *d);
 
 /* input.c */
 void input_init(struct kap_delivery *d);

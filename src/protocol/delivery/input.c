@@ -635,7 +635,8 @@ void input_begin_leading(struct kap_delivery *d)
     d->input.wall_ahead_ns = read_wall_ahead(d);
     d->input.behind_at = 0;
     d->input.gathers_until = d->view.n > 1 ? d->now + GATHER_NS : 0;
-    if (d->input.is_merging && d->view.n == 1) { /* Its tasks have a gap, and must not replace those of another view. */
+    /* Its tasks or its events have a gap, and must not replace those of another view. */
+    if ((d->input.is_merging || d->apart.lacks_events) && d->view.n == 1) {
         d->input.is_merging = false;
         log_set_incomplete(d, true);
     }
