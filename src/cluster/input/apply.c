@@ -226,7 +226,7 @@ static void process(struct kap_order *o, struct order_item *item)
 {
     switch (item->kind) {
     case ITEM_ENTRY:
-        if (o->merge.is_due)
+        if (order_needs_merge(&o->merge, item->at.position_ns))
             order_begin_merge(o, &item->at);
         if (!o->merge.is_abandoned)
             order_apply(o, kap_strn(item->bytes, item->n), item->digest, &item->at);

@@ -73,6 +73,13 @@ static void continue_log(struct kap_order *o, const struct order_response *r, co
         kap_input_log_note_gap(o->opts.log, first->position_ns);
 }
 
+/* If the log passes the position of the other member's known points without an entry there, that member has had entries which the next
+ * leader lacks. Their points will come again, and would be taken for copies. */
+bool order_needs_merge(const struct order_merge *m, int64_t next_ns)
+{
+    return m->is_due || (m->theirs && next_ns > m->until_ns);
+}
+
 void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first)
 {
     struct order_response response = { 0 };

@@ -246,6 +246,7 @@ void order_recall_points(struct kap_order *o, int64_t position_ns);
 /* merge.c; on that thread */
 bool order_is_failed_scrape(const struct kap_line_batch *b, size_t i); /* from that point on; any thread */
 void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first);
+bool order_needs_merge(const struct order_merge *m, int64_t next_ns); /* before the entry of that position */
 void order_continue_merge(struct kap_order *o);
 void order_end_merge(struct kap_order *o);
 void order_drop_former(struct order_merge *m);
