@@ -505,10 +505,10 @@ static void leader_returns(struct members *m)
     members_sim(m)->link.delay_ns = 100 * KAP_MS;
     members_run(m, KAP_S);
     sim_cut(members_sim(m), leader, next);
-    members_run(m, 50 * KAP_MS); /* the next leader misses the leader a little longer than the leader misses it */
+    members_run(m, 350 * KAP_MS); /* the next leader misses the leader a little longer than the leader misses it */
     members_break(m, leader, next, true);
     members_break(m, other, next, true);
-    members_run(m, 3900 * KAP_MS);
+    members_run(m, 3500 * KAP_MS);
     members_break(m, other, next, false);
     members_run(m, 2 * KAP_S);
     sim_heal(members_sim(m), leader, next);
@@ -734,14 +734,14 @@ static const struct scenario scenarios[] = {
       RULE(IN_ORDER),
       { .endpoint_ns = 200 * KAP_MS } },
     { "the leader fails with unknown events", fails_with_unknown_events, 8 * KAP_S, RULE(COMMIT) },
-    { "the next leader lacks log entries", next_lacks_log_entries, 8 * KAP_S, RULE(CLAIM_ANSWERS) },
+    { "the next leader lacks log entries", next_lacks_log_entries, 2 * KAP_S, RULE(CLAIM_ANSWERS) },
     { "the only member with a writer is restarted", only_receiver_restarts, 8 * KAP_S },
     { "a transferred state is ahead of the log", state_ahead_of_log, 4 * KAP_S, RULE(STATE_GAP) },
-    { "a joining member asks twice", joins_twice, 8 * KAP_S, RULE(RESEND), { .event_bytes = 2000 } },
+    { "a joining member asks twice", joins_twice, 8 * KAP_S, .options = { .event_bytes = 2000 } },
     { "connections lose 30 %", connections_lose, (30 + 8) * KAP_S }, /* the loss, and a takeover */
     { "one member answers late", one_is_slow, 4 * KAP_S },
     { "one connection loses 30 %", one_connection_loses, KAP_S, RULE(RELAY) },
-    { "an endpoint answers a former leader", answered_late, 20 * KAP_S, RULE(LATE_OUTCOME) },
+    { "an endpoint answers a former leader", answered_late, 20 * KAP_S, RULE(LATE_OUTCOME) | RULE(RESEND) },
 };
 
 /* ---- random runs ---- */
@@ -988,7 +988,7 @@ static bool run_stalled(uint64_t seed, bool verbose)
     members_run(m, KAP_MAX(end_ns - members_sim(m)->now_ns, 40 * KAP_S));
     const struct members_verdict v = members_judge(m);
     /* Each side of a partition delivers its own events. A member that is left out before its merge sees points with a gap. */
-    const bool ok = members_count_once(&v.input) && v.events > 500 && !v.lost && !v.stale && !v.differ;
+    const bool ok = members_count_once(&v.input) && v.events > 500 && v.lost == v.overtaken && !v.stale && !v.differ;
     if (!ok || verbose)
         print_message(
             "stalled run %llu: %d members, %d events, %d lost, %d twice, %d out of order, %d stale, %d states "
@@ -1140,8 +1140,11 @@ TEST(earlier_failures)
      *  - A new write of a joining member is ready before the points that it brings along.
      *  - So it is if that member has not noticed that it was on a side of its own.
      *  - Two members join at once, while the leader still has them in its view.
-     *  - A member is cut off before it has merged, and leads the larger view. */
-    static const uint64_t stalled[] = { 109, 114, 211, 346, 1278, 21690, 26134416, 26714080, 26714380, 26714560 };
+     *  - A member is cut off before it has merged, and leads the larger view.
+     *  - A member is cut off again before the log has the events that it has retracted.
+     *  - A member merges with a leader whose last entries the next leader lacks. */
+    static const uint64_t stalled[] = { 109,      114,      211,      346,      1278,       21690,
+                                        26134416, 26714080, 26714380, 26714560, 2083688824, 2083687485 };
     for (size_t i = 0; i < KAP_COUNT(stalled); i++)
         assert_true(run_stalled(stalled[i], false));
     /* A member that was cut off leads, and has an event of its own that is later than those of a joining member. */

@@ -949,7 +949,7 @@ static void run(uint64_t seed)
             continue;
         const bool is_one_of_two = members == 3 && members_view(m) == 2 && members_is_in_view(m, member);
         /* Two views of one member each remain. Both take writes, as the sides of a partition do. */
-        const bool leaves_halves = (fault == KILL || fault == STOP) && is_one_of_two && members_views(m) == 2;
+        const bool leaves_halves = (fault == KILL || fault == STOP) && is_one_of_two && members_have_other_view(m);
         /* It has answered writes while it reached neither of the others. They get these only when it has restarted. */
         const bool has_only_copy = fault == KILL && is_one_of_two && away_of_two >= 0 &&
                                    (away_of_two != member || !members_are_linked(m));

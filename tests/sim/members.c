@@ -409,15 +409,15 @@ static void put_event(struct node *n, const struct kap_delivery_store *op)
 static void store(void *ctx, const struct kap_delivery_store *op)
 {
     struct node *n = ctx;
-    struct stored_event *e = find_stored(n, op->key);
+    struct stored_event *e;
     switch (op->kind) {
     case KAP_DELIVERY_STORE_EVENT: put_event(n, op); break;
     case KAP_DELIVERY_STORE_DONE:
-        if (e)
+        if ((e = find_stored(n, op->key)))
             e->handlers[op->handler.p[1] - '0'] = false;
         break;
     case KAP_DELIVERY_STORE_DROP:
-        if (e) {
+        if ((e = find_stored(n, op->key))) {
             kap_free(e->meta);
             memmove(e, e + 1, (size_t)(n->events + --n->nevents - e) * sizeof *e);
         }
@@ -543,13 +543,22 @@ static bool is_linked(const struct node *n, const struct node *other)
            !m->broken[n->number][other->number];
 }
 
-bool node_reaches(const struct node *n, const struct node *other)
+static bool is_stalled(const struct node *n, const struct node *other)
 {
     const struct members *m = n->m;
     const int64_t stalled_until = KAP_MAX(m->stalled_until[n->number][other->number],
                                           m->stalled_until[other->number][n->number]);
-    return other->core && !other->frozen && is_linked(n, other) &&
-           stalled_until <= m->sim->now_ns + n->slow_ns + other->slow_ns;
+    return stalled_until > m->sim->now_ns + n->slow_ns + other->slow_ns;
+}
+
+bool node_reaches(const struct node *n, const struct node *other)
+{
+    return other->core && !other->frozen && is_linked(n, other) && !is_stalled(n, other);
+}
+
+bool node_awaits_answer(const struct node *n, const struct node *other)
+{
+    return other->core && is_linked(n, other) && is_stalled(n, other);
 }
 
 static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
@@ -1055,12 +1064,13 @@ bool members_is_in_view(const struct members *m, int member)
     return false;
 }
 
-int members_views(const struct members *m)
+bool members_have_other_view(const struct members *m)
 {
-    int views = 0;
-    for (const struct node *n = m->nodes; n < m->nodes + m->n; n++)
-        views += n->core && kap_delivery_stats(n->core).leads;
-    return views;
+    struct kap_str first;
+    for (int i = 0; i < m->n; i++)
+        if (m->nodes[i].core && kap_delivery_view(m->nodes[i].core, &first, 1) && !members_is_in_view(m, i))
+            return true;
+    return false;
 }
 
 int members_leader(const struct members *m)
@@ -1111,6 +1121,7 @@ static void judge_event(const struct members *m, const struct event *e, struct m
     v->events++;
     for (int h = 0; h < MEMBERS_HANDLERS; h++) {
         v->lost += given_at && e->count[h] == 0 && !e->silenced;
+        v->overtaken += given_at && e->count[h] == 0 && !e->silenced && input_is_overtaken(m, e->point);
         v->twice += e->count[h] > allowed(m, e, h);
         v->repeated += e->count[h] > 1;
         if (given_at && ((!e->count[h] && !e->silenced) || e->count[h] > allowed(m, e, h)) &&

@@ -109,7 +109,7 @@ bool members_are_whole(const struct members *m);              /* all are in one 
 bool members_are_linked(const struct members *m);             /* all have connected again after their faults */
 size_t members_view(const struct members *m);                 /* size of the largest view */
 bool members_is_in_view(const struct members *m, int member); /* the largest one */
-int members_views(const struct members *m);                   /* the number of members that lead */
+bool members_have_other_view(const struct members *m);        /* than the leader's, or still a former one */
 int members_leader(const struct members *m);                  /* of the largest view; -1: none */
 
 /* ---- results ---- */
@@ -142,6 +142,7 @@ bool members_count_once(const struct members_input_verdict *v);
 struct members_verdict {
     struct members_input_verdict input;
     int events, lost, stale;
+    int overtaken;       /* lost ones that the tasks do not raise, as a merge has brought its points after newer ones */
     int wrong;           /* events of a replica that an undisturbed server does not raise */
     int wrong_sent;      /* those of them that have arrived */
     int twice, disorder; /* except what nobody can avoid.. */

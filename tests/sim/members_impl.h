@@ -105,6 +105,7 @@ struct members {
     struct request *requests;
     bool has_ended;                    /* no more points are made */
     struct members_input_verdict seen; /* what is counted as it happens */
+    bool has_late_merge;               /* Newer writes have not waited for the points that a member has brought. */
     int deliveries;
     size_t link_bytes; /* the largest amount that it had for others */
     bool refuses, broken[MEMBERS_MAX][MEMBERS_MAX];
@@ -120,8 +121,9 @@ struct members {
 };
 
 /* ---- members.c ---- */
-void node_settle(struct node *n);                                  /* after each input of its core */
-bool node_reaches(const struct node *n, const struct node *other); /* a call would be answered now */
+void node_settle(struct node *n);                                        /* after each input of its core */
+bool node_reaches(const struct node *n, const struct node *other);       /* a call would be answered now */
+bool node_awaits_answer(const struct node *n, const struct node *other); /* a call would be answered after a stall */
 void node_raise(struct node *n, int event, int32_t previous, int64_t after_ns);
 const struct event *node_latest_event(const struct node *n, int id); /* that the member has accepted; NULL: none */
 int id_number(struct kap_str id);
@@ -143,6 +145,7 @@ void input_start(struct node *n);
 void input_members(struct node *n, bool has_others);
 void input_write(struct node *n, struct request *r);
 void input_work(struct node *n);
+bool input_is_overtaken(const struct members *m, int point); /* see struct members_verdict */
 bool input_stop(struct node *n); /* False: others need its state, or writes wait for their answer. */
 void input_end(struct node *n);  /* the process is gone */
 

@@ -12,6 +12,8 @@
 #define UNCOMMITTED_NS (15 * KAP_S)
 #define MISSED_NS (30 * KAP_S)
 #define NOBODY_NS (2 * KAP_S)
+#define CALL_NS (5 * KAP_S)
+#define BRING_NS (2 * KAP_S)
 #define RECENT_NS (2 * KAP_S)
 #define FILLED_NS (35 * KAP_S)
 #define LEAVE_NS (5 * KAP_S)
@@ -28,7 +30,7 @@ struct point_set {
 
 struct replica {
     uint64_t hash; /* of its points, in their order */
-    struct point_set counted;
+    struct point_set counted, alerted;
     struct kap_str tasks; /* in a copy: the state of the real tasks */
     struct {
         int8_t level;
@@ -84,6 +86,7 @@ struct input {
             int64_t apart_ns;
         } members[MEMBERS_MAX];
         uint64_t views;
+        int64_t stepped_at;
         struct {
             int64_t position_ns, clock_ns, ahead_ns, at;
         } latest; /* entry; `at` is 0 after a step */
@@ -137,10 +140,12 @@ static int64_t wall(const struct node *n)
 
 /* ---- the replica ---- */
 
-static void raise_event(struct node *n, int point, int32_t previous)
+static void raise_event(struct node *n, int point, int64_t position_ns, int32_t previous)
 {
     const struct point *points = n->m->points;
     uint16_t *raised = &n->input->run.replica.sources[points[point].source].raised;
+    add(&n->input->run.replica.alerted, point);
+    n->m->events[point].raised_ns = position_ns;
     node_raise(n, point, previous, *raised ? points[*raised - 1].time_ns : 0);
     *raised = (uint16_t)(point + 1);
 }
@@ -165,7 +170,7 @@ static void count(struct node *n, const struct logged *l, enum kap_recovery_phas
     if (n->input->run.tasks)
         tasks_feed(n->input->run.tasks, point, l->position_ns, phase, l->is_brought && phase == KAP_RECOVERY_NONE);
     else if (p->level != previous || m->options.repeats)
-        raise_event(n, point, previous);
+        raise_event(n, point, l->position_ns, previous);
 }
 
 static void copy_replica(const struct process *run, struct replica *ret)
@@ -405,6 +410,23 @@ static void take_input(struct node *n, const struct node *from, int64_t first_ns
             apply(n, &l->point, 1, l->position_ns, false);
 }
 
+/* In the order of the view, as in src/cluster/input/requests.c. */
+static void ask_members(struct node *n, int64_t first_ns)
+{
+    const struct process *run = &n->input->run;
+    struct kap_str view[MEMBERS_MAX];
+    const size_t nview = kap_delivery_view(n->core, view, MEMBERS_MAX);
+    for (size_t i = 0; i < nview && !run->merge.has_theirs; i++) {
+        const struct node *o = &n->m->nodes[id_number(view[i])];
+        if (!run->members[o->number].in_view)
+            continue;
+        if (node_awaits_answer(n, o) && now(n) - run->merge.asks_since < CALL_NS)
+            return;
+        if (node_reaches(n, o) && is_in_step(o, n) && o->input->run.applied_ns >= first_ns)
+            take_input(n, o, first_ns);
+    }
+}
+
 /* False: it waits for a member that is in step. */
 static bool begin_merge(struct node *n, int64_t first_ns)
 {
@@ -412,10 +434,7 @@ static bool begin_merge(struct node *n, int64_t first_ns)
     struct merge *merge = &run->merge;
     merge->has_theirs = false;
     merge->asks_since = merge->asks_since ? merge->asks_since : now(n);
-    for (const struct node *o = n->m->nodes; o < n->m->nodes + n->m->n && !merge->has_theirs; o++)
-        if (run->members[o->number].in_view && node_reaches(n, o) && is_in_step(o, n) &&
-            o->input->run.applied_ns >= first_ns)
-            take_input(n, o, first_ns);
+    ask_members(n, first_ns);
     const bool gives_up = run->epoch != merge->epoch || run->is_stopped ||
                           (now(n) - merge->asks_since > NOBODY_NS && kap_delivery_stats(n->core).leads);
     if (!merge->has_theirs && !gives_up)
@@ -450,6 +469,7 @@ static void continue_merge(struct node *n)
                 continue;
             sim_trace(n->m->sim, "member %d brings %d/%d along", n->number, n->m->points[l->point].source,
                       n->m->points[l->point].number);
+            n->m->has_late_merge |= now(n) - run->stepped_at >= BRING_NS;
             merge->unanswered++;
             propose(n, NULL, &l->point, 1);
         }
@@ -555,6 +575,7 @@ static void on_step(void *node, enum kap_delivery_step step)
     note_view(n, is_in_step(n, NULL));
     run->epoch++;
     run->latest.at = 0;
+    run->stepped_at = now(n);
     if (step != KAP_DELIVERY_LEFT && !run->is_stopped)
         queue(run, &(struct item){ .kind = step == KAP_DELIVERY_JOINED ? JOINED : BEGAN, .epoch = run->epoch },
               KAP_STR(""));
@@ -597,6 +618,7 @@ static bool process(struct node *n, const struct item *item)
     struct process *run = &n->input->run;
     switch (item->kind) {
     case ENTRY:
+        run->merge.is_due |= run->merge.has_theirs && item->position_ns > run->merge.until_ns;
         if ((now(n) < run->busy_until && !run->is_stopped) || (run->merge.is_due && !begin_merge(n, item->position_ns)))
             return false;
         if (!run->merge.is_abandoned)
@@ -760,6 +782,12 @@ size_t members_logged(const struct members *m, int member)
 bool members_seeks(const struct members *m, int member)
 {
     return m->nodes[member].input->run.seeking.since || !is_in_step(&m->nodes[member], NULL);
+}
+
+bool input_is_overtaken(const struct members *m, int point)
+{
+    const int leader = members_leader(m);
+    return m->has_late_merge && leader >= 0 && !has(&m->nodes[leader].input->run.replica.alerted, point);
 }
 
 struct members_input_verdict members_judge_input(struct members *m)
