@@ -983,6 +983,24 @@ TEST(a_clock_far_ahead_does_no_harm)
     world_free(w);
 }
 
+TEST(the_median_follows_a_step_of_all_clocks_within_a_second)
+{
+    struct world *w = world_new(sim_seed(), 3, (struct kap_catalog_faults){ 0 }, false);
+    for (int step = 1; step <= 5; step++) {
+        const int64_t offset_ns = -20 * KAP_S * step;
+        sim_run(w->sim, 10 * KAP_S);
+        for (int i = 0; i < 3; i++)
+            sim_set_wall_offset(w->sim, i, offset_ns);
+        sim_run(w->sim, 1100 * KAP_MS);
+        for (int i = 0; i < 3; i++) {
+            const struct kap_median_bounds bounds = kap_catalog_get_median_bounds(w->nodes[i].core);
+            assert_true(bounds.has_low);
+            assert_in_range(llabs(kap_median_find_offset(bounds, SIM_EPOCH_NS + offset_ns)), 0, 100 * KAP_MS);
+        }
+    }
+    world_free(w);
+}
+
 /* The same runs without one of the rules. */
 TEST(each_rule_is_needed)
 {

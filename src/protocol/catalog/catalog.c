@@ -776,6 +776,7 @@ int64_t kap_catalog_deadline(const struct kap_catalog *c)
         if (!p->listed || !p->linked)
             continue;
         any = true;
+        at = KAP_MIN(at, c->clock_at);
         if (p->behind)
             at = KAP_MIN(at, p->sync_at);
     }

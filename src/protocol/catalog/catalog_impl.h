@@ -78,6 +78,7 @@ struct kap_catalog {
     struct peer **peers;
     size_t npeers, peers_cap, round;
     int64_t full_at, round_at;
+    int64_t clock_at, own_lead_ns; /* when our clock is checked for a step, and its lead at the last check */
     struct kap_catalog_stats stats;
 };
 

@@ -83,6 +83,7 @@ void kap_catalog_link(struct kap_catalog *c, struct kap_str member, bool up)
 /* ---- clocks ---- */
 
 #define NO_MATTER_NS (2 * KAP_S) /* a message may be under way that long */
+#define CLOCK_CHECK_NS KAP_S
 
 static int by_time(const void *a, const void *b)
 {
@@ -501,8 +502,19 @@ static void compare_in_turn(struct kap_catalog *c)
     }
 }
 
+/* Queries follow the median of the clocks, so the others must not learn of a step only in their turn. */
+static void announce_clock_step(struct kap_catalog *c, int64_t now)
+{
+    const int64_t lead_ns = read_own_lead(c);
+    if (c->own_lead_ns && llabs(lead_ns - c->own_lead_ns) >= NO_MATTER_NS)
+        c->full_at = now;
+    c->own_lead_ns = lead_ns;
+    c->clock_at = now + CLOCK_CHECK_NS;
+}
+
 void catalog_sync_tick(struct kap_catalog *c, int64_t now)
 {
+    announce_clock_step(c, now);
     for (size_t i = 0; i < c->npeers; i++) {
         struct peer *p = c->peers[i];
         if (!p->listed || !p->linked)
