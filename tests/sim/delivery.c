@@ -1117,6 +1117,7 @@ TEST(relays_end_after_a_stall)
     members_stall(m, leader, (leader + 1) % 3, KAP_S);
     members_run(m, 5 * KAP_S);
     assert_in_range(messages_of_ten_seconds(m), 1, calm + calm / 4);
+    members_run(m, 20 * KAP_S); /* The sources of points are freed at their end. */
     members_free(m);
 }
 

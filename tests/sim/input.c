@@ -2,6 +2,7 @@
 #include "members.h"
 
 #include "base/mem.h"
+#include "base/timeouts.h"
 #include "protocol/delivery/input.h"
 #include "../unit/test.h"
 #include <stdarg.h>
@@ -928,11 +929,13 @@ TEST_WITH(all_readers_are_stuck, NULL, count_failures)
 
 /* A member that clients reach and no other member does continues alone when the others seem to be gone. If not all
  * of them were well at that moment it cannot know this: then, as with two members, each point counts once, in no
- * order. The same applies when no member without a fault is left. */
+ * order. The same applies when no member without a fault is left, or when faults overlap for so long that a missed member no longer
+ * counts. */
 static void run(uint64_t seed)
 {
     static const int64_t longest[] = { KAP_S, 7 * KAP_S, 30 * KAP_S };
     bool in_order = true;
+    int64_t well_at = 0;
     int away_of_two = -1; /* the member that the previous fault has cut off from a view of two */
     struct kap_random random;
     kap_random_seed(&random, seed);
@@ -955,6 +958,8 @@ static void run(uint64_t seed)
                                    (away_of_two != member || !members_are_linked(m));
         away_of_two = is_one_of_two && fault == DARK ? member : -1;
         const bool are_well = members_are_whole(m) && members_are_linked(m);
+        well_at = are_well ? members_sim(m)->now_ns : well_at;
+        in_order &= members_sim(m)->now_ns - well_at < KAP_CUT_OFF_NS;
         in_order = in_order && !is_last && !leaves_halves && !has_only_copy && (fault != PART || are_well);
         members_away(m, fault, member,
                      (int64_t)kap_random_below(&random, (uint64_t)longest[kap_random_below(&random, 3)]));
