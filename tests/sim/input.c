@@ -827,6 +827,31 @@ TEST_WITH(one_member_with_most_points_wins_against_two, NULL, count_failures)
     }
 }
 
+static void part_in_three(struct members *m, bool is_parted)
+{
+    static const int side_of[] = { 0, 1, 1, 2, 2, 2 };
+    for (int a = 0; a < (int)KAP_COUNT(side_of); a++)
+        for (int b = 0; b < a; b++)
+            members_break(m, a, b, is_parted && side_of[a] != side_of[b]);
+}
+
+/* By size the third side is stronger than the second, and that one than the first. The first has clearly more points than the third. */
+TEST_WITH(three_views_unite_if_none_is_the_strongest, NULL, count_failures)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct members *m = cluster_of(seed, 6, MEMBERS_SUBSCRIPTION);
+        part_in_three(m, true);
+        members_feed_locally(m, 0, 0, KAP_S / 7);
+        members_feed_locally(m, 1, 1, KAP_S / 6);
+        members_feed_locally(m, 3, 2, KAP_S / 5);
+        members_run(m, 20 * KAP_S);
+        part_in_three(m, false);
+        members_run(m, 3 * KAP_S);
+        assert_true(members_are_united(m));
+        judge_as(m, "three sides", 0, false);
+    }
+}
+
 /* ---- the clock ---- */
 
 /* Sets all clocks, and runs. Returns by how many seconds the latest entry is then ahead of the true time. */

@@ -403,14 +403,17 @@ static bool is_fresh(const struct kap_delivery *d, const struct peer *p)
     return p->listed && p->contact.process && liveness(d, p) == KAP_HEARD;
 }
 
+static bool is_other_leader(const struct kap_delivery *d, const struct peer *p)
+{
+    return is_fresh(d, p) && p->contact.status.role == LEADS && p->contact.process != d->view.leader;
+}
+
 static struct peer *best_leader(struct kap_delivery *d)
 {
     struct peer *best = NULL;
     for (size_t i = 0; i < d->npeers; i++) {
         struct peer *p = &d->peers[i];
-        if (!is_fresh(d, p) || p->contact.status.role != LEADS || p->contact.process == d->view.leader)
-            continue;
-        if (!best || is_stronger(strength_of(p), strength_of(best)))
+        if (is_other_leader(d, p) && (!best || is_stronger(strength_of(p), strength_of(best))))
             best = p;
     }
     return best;
@@ -534,12 +537,28 @@ static bool is_exiting(const struct peer *p)
     return p->contact.status.leaves && p->failure.is_gone;
 }
 
+/* The leader that this view gives way to; NULL: none. Small differences in points do not count, so strength is not transitive: each
+ * of three views may be stronger than the best of the other two. In such a cycle a view gives way only to a leader with a higher
+ * process number, so that some views end, but not all. */
+static const struct peer *find_stronger_leader(struct kap_delivery *d)
+{
+    const struct peer *best = best_leader(d);
+    if (!best)
+        return NULL;
+    const struct strength own = { leader_is_incomplete(d), view_size(d),   d->input.fed,
+                                  d->view.number,          d->view.leader, d->weight.shown };
+    if (is_stronger(strength_of(best), own))
+        return best;
+    for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++)
+        if (is_other_leader(d, p) && p->contact.process > own.leader && is_stronger(strength_of(p), own))
+            return p;
+    return NULL;
+}
+
 static bool has_better(struct kap_delivery *d)
 {
-    const struct peer *p = has_rule(d, KAP_DELIVERY_ONE_VIEW) ? best_leader(d) : NULL;
-    if (!p || is_exiting(p) ||
-        !is_stronger(strength_of(p), (struct strength){ leader_is_incomplete(d), view_size(d), d->input.fed,
-                                                        d->view.number, d->view.leader, d->weight.shown })) {
+    const struct peer *p = has_rule(d, KAP_DELIVERY_ONE_VIEW) ? find_stronger_leader(d) : NULL;
+    if (!p || is_exiting(p)) {
         d->view.better_at = 0;
         return false;
     }
