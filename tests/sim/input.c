@@ -852,6 +852,22 @@ TEST_WITH(three_views_unite_if_none_is_the_strongest, NULL, count_failures)
     }
 }
 
+/* The leader has the backlog of its subscription in no order, and would soon append it. The followers have it in order. */
+TEST_WITH(followers_answer_at_once_after_a_cut, NULL, count_failures)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct members *m = cluster_of(seed, 3, MEMBERS_SUBSCRIPTION);
+        const int leader = members_leader(m);
+        members_feed(m, 1, 450 * KAP_MS, KAP_HOUR);
+        members_run(m, 9 * KAP_S + (int64_t)seed * 45 * KAP_MS);
+        members_partition(m, 1U << leader);
+        members_away(m, DARK, leader, KAP_S);
+        members_run(m, 2500 * KAP_MS);
+        members_partition(m, 0);
+        judge(m, "late connections", 0);
+    }
+}
+
 /* ---- the clock ---- */
 
 /* Sets all clocks, and runs. Returns by how many seconds the latest entry is then ahead of the true time. */

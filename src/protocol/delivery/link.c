@@ -350,6 +350,8 @@ static void is_another_process(struct peer *p, uint64_t process)
 
 static void note_heard(struct kap_delivery *d, struct peer *p, const struct head *h, bool direct)
 {
+    /* After a cut it may be about to continue alone, so it must not wait for a heartbeat: see pace_of(). */
+    p->link.due |= d->now - p->contact.heard_at >= KAP_SILENCE_NS;
     p->contact.heard_at = d->now;
     if (direct)
         p->contact.direct_at = d->now;
