@@ -1051,6 +1051,12 @@ static void for_each_seed(void (*play)(uint64_t seed))
         play(seed + i);
 }
 
+/* A member joins a leader that stops, commits two writes alone, and leaves that view before it has merged. */
+TEST_WITH(a_write_whose_entry_is_skipped_is_not_confirmed, NULL, count_failures)
+{
+    run(2083696387);
+}
+
 TEST_WITH(random_runs, NULL, count_failures)
 {
     for_each_seed(run);

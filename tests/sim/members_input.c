@@ -372,6 +372,14 @@ static void answer(struct node *n, struct write *w, bool is_committed)
     kap_free(w);
 }
 
+static void repeat_or_refuse_write(struct node *n, struct write *w)
+{
+    if (w->w.points && !w->w.patience_ns && !n->input->run.is_stopped)
+        kap_delivery_propose(n->core, &w->w);
+    else
+        answer(n, w, false);
+}
+
 /* A server without other members does not use the log. */
 void input_write(struct node *n, struct request *r)
 {
@@ -626,7 +634,12 @@ static bool process(struct node *n, const struct item *item)
         run->busy_until = now(n) + run->entry_ns;
         run->nitems--;
         break;
-    case ANSWER: answer(n, item->committed, true); break;
+    case ANSWER:
+        if (run->merge.is_abandoned)
+            repeat_or_refuse_write(n, item->committed);
+        else
+            answer(n, item->committed, true);
+        break;
     case BEGAN:
     case JOINED:
         run->merge.epoch = item->epoch;

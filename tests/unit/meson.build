@@ -107,6 +107,7 @@ unit_tests = {
     'cluster/input': [
         'known',
         'recall',
+        'skipped',
     ],
     'cluster/transfer': [
         'presence',

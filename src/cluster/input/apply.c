@@ -231,7 +231,12 @@ static void process(struct kap_order *o, struct order_item *item)
         if (!o->merge.is_abandoned)
             order_apply(o, kap_strn(item->bytes, item->n), item->digest, &item->at);
         break;
-    case ITEM_ANSWER: order_answer(o, item->committed, true); break;
+    case ITEM_ANSWER:
+        if (o->merge.is_abandoned)
+            order_repeat_or_refuse_write(o, item->committed);
+        else
+            order_answer(o, item->committed, true);
+        break;
     case ITEM_BEGAN:
     case ITEM_JOINED:
         o->merge.epoch = item->epoch;

@@ -80,6 +80,7 @@ struct order_write {
     uint64_t identity;             /* see struct kap_order_messages; 0: its digest serves as that */
     TAILQ_ENTRY(order_write) link; /* while it has a trailer */
     bool has_entry;                /* False at its commit: the log has an equal write instead. */
+    bool is_repeated;              /* A former view has committed it, so other members may have its points. */
 };
 
 struct order_item { /* for the thread that reads the entries */
@@ -227,7 +228,8 @@ bool order_apply_notice(struct kap_order *o, struct kap_str bytes, int64_t clock
 void order_propose_change(void *order, int64_t run_ns);
 int64_t order_read_change(struct kap_str bytes);                                  /* 0: it is another entry */
 void order_answer(struct kap_order *o, struct order_write *w, bool is_committed); /* frees it */
-void order_propose_all(void *order);                                              /* on the loop */
+void order_repeat_or_refuse_write(struct kap_order *o, struct order_write *w);
+void order_propose_all(void *order); /* on the loop */
 
 /* apply.c */
 struct order_item *order_item_new(int kind, struct kap_str bytes);

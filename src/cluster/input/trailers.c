@@ -32,7 +32,7 @@ void order_add_trailer(struct kap_order *o, struct order_write *w)
         return;
     const struct kap_str marks = kap_buf_str(&w->marks.bytes);
     const bool is_shared = w->w.is_brought || w->bytes.n >= SHARED_BYTES;
-    w->bytes.p[0] |= ORDER_TRAILER;
+    w->bytes.p[0] |= ORDER_TRAILER | (w->is_repeated ? ORDER_RESENT : 0);
     const size_t begin = w->bytes.n;
     if (w->bookmark.n)
         kap_add_str(&w->bytes, kap_buf_str(&w->bookmark));

@@ -176,6 +176,23 @@ static void add_write(struct kap_order *o, struct order_write *w)
     o->is_posted = true;
 }
 
+/* Its entry was skipped here, and the view that committed it may have had no other member. A client with a time limit repeats a refused
+ * write. The sender of a subscription, a datagram or a scrape does not. */
+void order_repeat_or_refuse_write(struct kap_order *o, struct order_write *w)
+{
+    kap_lock(&o->lock);
+    const bool repeats = w->w.points && !w->w.patience_ns && !o->is_stopping;
+    if (repeats) {
+        w->is_repeated = true;
+        w->w.digest = 0;
+        o->write_bytes -= w->bytes.n;
+        add_write(o, w);
+    }
+    kap_unlock(&o->lock);
+    if (!repeats)
+        order_answer(o, w, false);
+}
+
 void order_tick(void *order)
 {
     struct kap_order *o = order;
@@ -419,10 +436,10 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
 {
     struct order_write *last = o->writes ? o->last_write : NULL;
     struct kap_write has;
-    if (last && !last->client && !last->w.patience_ns && last->bytes.n + w->body.n < ENTRY_BYTES &&
-        order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own &&
-        last->w.is_of_side == is_of_side && last->w.is_looped == (w->loop != NULL) && kap_str_eq(has.db, w->db) &&
-        kap_str_eq(has.rp, w->rp))
+    if (last && !last->client && !last->is_repeated && !last->w.patience_ns &&
+        last->bytes.n + w->body.n < ENTRY_BYTES && order_read_write(kap_buf_str(&last->bytes), &has) &&
+        has.is_own == w->is_own && last->w.is_of_side == is_of_side && last->w.is_looped == (w->loop != NULL) &&
+        kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
         return last;
     struct kap_write head = *w;
     head.now_ns = kap_clock_wall(o->opts.clock);
