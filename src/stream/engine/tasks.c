@@ -666,7 +666,8 @@ struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64
     struct kap_engine *e = w->engine;
     kap_lock(&e->tasks_lock);
     struct kap_task *t = (struct kap_task *)kap_map_get(e->tasks, id);
-    const bool here = t && t->worker == w && t->shard && t->state == KAP_TASK_RUNNING && (!seq || t->seq == seq);
+    /* The state comes first: another thread frees the shard of a task that stops, without the lock. */
+    const bool here = t && t->worker == w && t->state == KAP_TASK_RUNNING && t->shard && (!seq || t->seq == seq);
     kap_unlock(&e->tasks_lock);
     return here ? t : NULL;
 }
