@@ -49,11 +49,15 @@ def render_faults(stacks: Figures) -> str:
         'alerts': 'alerts', 'lost': 'lost', 'lost in outages': 'of these, begun in or after an outage of all nodes',
         'not resolved': 'never resolved', 'false resolutions': 'falsely resolved',
         'false alerts': 'false alerts', 'repeated': 'notifications repeated', 'repeated in partition': 'of these, around the partition',
-        'longest delay kill-sender': 'longest delay when the sender is killed, s', 'longest delay freeze-sender': 'when it is frozen, s',
+        'median delay quiet': 'from a sample to its notification, without faults: median, s',
+        'longest delay quiet': 'longest delay without faults, s', 'longest delay kill-sender': 'when the sender is killed, s',
+        'longest delay freeze-sender': 'when it is frozen, s', 'longest delay partition': 'when it is cut off, s',
+        'longest delay restart-all': 'when all nodes are stopped, s', 'longest delay kill-all': 'when all nodes are killed, s',
         'cpu_percent': 'before the faults: % of a core for each node', 'mib': 'resident MiB for each node', 'lag_s': 'lag of the samples, s'})
-    return f'''Each stack has {ours['nodes']} nodes, and gets the same {ours['series']:,} series and rules
-([settings](README.md#beside-other-products)). The sending node is killed, frozen and cut off;
-then all nodes are stopped, and all are killed. In a partition both sides send.
+    return f'''Each stack has {ours['nodes']} nodes, and gets the same {ours['series']:,} series ([settings](README.md#beside-other-products)).
+The first column runs TICKscripts on the arriving samples. The other three evaluate one rule file at an interval, so the last column is the
+one to compare with the peers. The sending node is killed, frozen and cut off; then all nodes are stopped at once, and all are killed at once.
+In a partition both sides send.
 
 {table}'''
 
@@ -65,7 +69,8 @@ def render_cost(stacks: Figures) -> str:
         'median delay quiet': 'from a sample to its notification: median, s', 'longest delay quiet': 'longest, s',
         'lag_s': 'lag of the samples, s'})
     return f'''{ours['series']:,} series and 20 rules for {ours['quiet_s']:.0f} s without faults, all stacks at the same time.
-The peers also store the samples for queries, which this server does not. They evaluate the rules every 10 s, which is part of their delay.
+The stacks do different work. This server runs TICKscripts on three members. Each peer is a single node that also stores the samples for
+queries, and evaluates its rules every 10 s, which is part of its delay. The table above has the delays of three nodes.
 
 {table}'''
 
@@ -80,6 +85,8 @@ def render_workloads(servers: Figures) -> str:
             rows.append([f'`{name}`', figure.title, own, other, format_ratio(own, other) if figure.is_rate() else format_ratio(other, own), runs])
     return f'''[These workloads](README.md#synthetic-workloads) are narrow and synthetic: at most one task, and short lines,
 mostly in large writes. Do not size machines by them. The figures are medians.
+Most of these workloads exceed the [rate of the input log](../docs/reference/data-dir.md#the-input-log). This server then leaves many of their
+points out of that log, so they cost less than the points of a real site.
 The last column has the runs of each server, and the share of the points that {REFERENCE} got.
 
 {format_table(['workload', 'figure', 'this', REFERENCE, 'times better', 'runs'], rows, text_columns=2)}'''

@@ -8,7 +8,7 @@ from .workloads import Medians, check_workloads, run_workloads
 
 HOSTS, MORE_HOSTS, SITE_MINUTES = 300, 1000, '10..12'
 # By the share of their points that the reference gets. With all points it would take several minutes more.
-WORKLOADS = {.25: 'ingest,threshold,window_mean,eval_chain,join', 1: 'alert_storm,window_memory,alert_latency'}
+WORKLOADS = {.25: 'ingest,threshold_nopersist,window_mean,eval_chain,join', 1: 'alert_storm,window_memory,alert_latency'}
 COST_STACKS = 'kapacitor,prometheus,victoria'  # Two cores have no room for the three further Prometheus of rule-files.
 COPIED_POINTS = 500_000
 HEAD_START = 90  # seconds. The faults then end before the measured minutes of the sites.
