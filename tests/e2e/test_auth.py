@@ -340,6 +340,20 @@ class InACluster(Guarded):
         wait_for('the change comes back', lambda: self.ask('GET', '/tasks', ('root', 'changed'))[0] == 200)
         self.assertEqual(self.ask('GET', '/tasks', ('root', 'toor'))[0], 401)
 
+    def test_a_member_that_missed_a_revocation_refuses_the_token(self):
+        a, b = self.cluster.members
+        admin = ('root', 'toor')
+        self.create_admin()
+        self.ask('POST', '/cluster/members', admin, {'rpc-address': b.rpc_address})
+        token = {'Authorization': 'Bearer ' + self.ask('POST', '/tokens', admin, {'name': 'ci'})[1]['token']}
+        wait_for('the other member accepts the token', lambda: self.ask('GET', '/tasks', token, member=b)[0] == 200)
+        b.stop()
+        self.assertEqual(self.ask('DELETE', '/tokens/ci', admin)[0], 204)
+        b.start()
+        wait_for('the other member refuses the token', lambda: self.ask('GET', '/tasks', token, member=b)[0] == 401)
+        self.assertEqual(self.ask('GET', '/tasks', admin, member=b)[0], 200)
+        self.assertEqual(self.ask('GET', '/tasks', token)[0], 401)
+
 
 class Https(unittest.TestCase):
     @classmethod

@@ -99,6 +99,54 @@ class Failures(unittest.TestCase):
         self.settle()
         self.assertEqual(len(self.ids()), self.sent)
 
+    def find_leader(self):
+        """Returns the member that delivers a new event, once all members know of that delivery."""
+        self.settle()
+        return next(m for m in self.cluster.members if m.hostname == self.sink.all()[-1].member)
+
+    def test_another_member_delivers_after_the_leader_is_killed(self):
+        leader = self.find_leader()
+        leader.kill()
+        self.send()
+        self.wait_all()
+        leader.start()
+        self.cluster.wait_alive()
+        self.settle()
+        self.assertEqual(self.ids(), ['e00001', 'e00002', 'e00003'])
+
+    def test_another_member_delivers_while_the_leader_is_suspended(self):
+        leader = self.find_leader()
+        other = next(m for m in self.cluster.members if m is not leader)
+        self.addCleanup(leader.kill, signal.SIGCONT)
+        leader.kill(signal.SIGSTOP)
+        other.repeats_refused_writes = True
+        other.write('m,id=meanwhile v=20 1', 'd', 'r', 's')
+        wait_for('the event arrives', lambda: 'meanwhile' in self.ids())
+        wait_delivered([m for m in self.cluster.members if m is not leader])
+        leader.kill(signal.SIGCONT)
+        self.cluster.wait_alive()
+        self.settle()
+        self.assertEqual(self.ids(), ['e00001', 'meanwhile', 'e00002'])
+
+    def test_refused_events_arrive_in_order_when_the_endpoint_is_back(self):
+        refused = []
+        self.sink.admits = lambda member, event: len(refused) >= 2 or refused.append(event['id'])
+        self.cluster.members[0].write('\n'.join(f'm,id=x v={20 * (n % 2)} {n}' for n in range(1, 7)), 'd', 'r', 's')
+        wait_for('the events arrive', lambda: len(self.sink.all()) >= 6)
+        self.settle()
+        self.assertEqual(refused, ['x', 'x'])
+        self.assertEqual([d.event['time'] for d in self.sink.all()[:-1]], [f'1970-01-01T00:00:0{n}Z' for n in range(1, 7)])
+
+    def test_an_event_whose_response_is_lost_is_sent_again_with_the_same_key(self):
+        self.sink.loses_answer = lambda: len(self.sink.all()) == 1
+        self.send()
+        wait_for('the second attempt', lambda: len(self.sink.all()) == 2)
+        self.settle()
+        self.assertEqual(self.ids(), ['e00001', 'e00001', 'e00002'])
+        first, second, other = (d.key for d in self.sink.all())
+        self.assertEqual(first, second)
+        self.assertNotEqual(first, other)
+
     @soak_only
     def test_the_next_leader_delivers_soon_after_a_kill(self):
         self.send()

@@ -134,6 +134,22 @@ class InputLog(unittest.TestCase):
         self.assertEqual((status, result['points'], result['source']), (200, 2840, 'd.r.m from the input log'))
         self.assertEqual((result['rules'][0]['alerts'], result['rules'][0]['events']), (2, 4))
 
+    def test_a_backtest_lists_what_the_live_task_has_sent(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        self.start()
+        script = f"""stream|from().measurement('m')|movingAverage('v', 3).as('v')
+            |alert().message('{{{{ index .Fields "v" }}}}').warn(lambda: "v" > 2).crit(lambda: "v" > 5).stateChangesOnly().post('{sink.url}')"""
+        self.define(script)
+        begin = int(time.time()) - 3600
+        self.write([f'm v={v} {begin + 60 * k}' for k, v in enumerate([0, 0, 0, 9, 9, 9, 0, 0, 0])])
+        expected = [('WARNING', '3'), ('CRITICAL', '6'), ('WARNING', '3'), ('OK', '0')]
+        wait_for('the live notifications', lambda: [(d.event['level'], d.event['message']) for d in sink.all()] == expected)
+        request = {'script': script, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'list': True}
+        result = json.loads(self.server.request('POST', '/kapacitor/v1/backtests', request, timeout=60)[1].splitlines()[-1])['result']
+        self.assertEqual([(n['time'], n['level'], n['message']) for n in result['notifications']],
+                         [(d.event['time'], d.event['level'], d.event['message']) for d in sink.all()])
+
     def test_new_and_changed_tasks_are_filled(self):
         self.start('[task]\n  fill = true\n')
         now = int(time.time())
