@@ -1,8 +1,9 @@
-# The front door. `make run` and `make check` do all set-up on a fresh Debian 12 or 13, as root or with sudo.
+# `make run` and `make check` do all set-up on a fresh Debian 12 or 13, as root or with sudo.
 #   run      install what is missing, build, walk through the clustering guide on live data
-#   check    install what is missing, build with sanitizers too, run all that proves the project
-#            STRICT=1, as in CI: a skipped step fails, all end-to-end tests have sanitizers, clang-tidy and cppcheck run
-#   test     the everyday subset (under 2 minutes)      soak    the long forms, fresh seeds, fuzzing, ThreadSanitizer (hours)
+#   check    the short tests, on the build of `make run`; `make test` is another name for it
+#   check-all   what CI runs: `make check`, then `make check-rest` with sanitizers, linters, browsers and other servers
+#            `make check STRICT=1` is another name for it
+#   soak     the long forms, fresh seeds, fuzzing, ThreadSanitizer (hours)
 #            tests/steps.py lists the steps of these three; `scripts/run-tests --help` says how to run some of them
 #   build    the release build in build/release         bench   the benchmarks
 #   bench-check   instruction counts of fixed work against the committed ones
@@ -26,18 +27,21 @@ export CCACHE_DEPEND = 1
 export npm_config_cache ?= $(KAP_CACHE)/npm
 export PATH := $(CURDIR)/build/servers/usr/bin:$(PATH)
 
-.PHONY: run check test soak build debug bench bench-check fuzz lint docs format install deb setup setup-check setup-soak clean
+.PHONY: run check test check-all check-short check-rest soak build debug bench bench-check fuzz lint docs format install deb clean
+.PHONY: setup setup-check setup-all setup-soak
 .NOTPARALLEL:
 .DEFAULT_GOAL := build
 
 setup:
 	@scripts/install-packages run
-# The console's packages for lint are installed before any build. A later installation would make the builds link the server
-# again while tests run it.
 setup-check:
 	@scripts/install-packages check
+# The console's packages for lint are installed before any build. A later installation would make the builds link the server
+# again while tests run it.
+setup-all:
+	@scripts/install-packages all
 	@node web/build.mjs --install --all
-setup-soak: setup-check
+setup-soak: setup-all
 	@scripts/install-packages soak
 
 # $(call configure,OPTIONS) sets up the folder of the target. Meson's output is shown only if it fails.
@@ -49,7 +53,10 @@ $(PLAIN)/build.ninja:
 	$(call configure,-Ddebug=false -Doptimization=1 -Db_ndebug=true -Dtests=false)
 $(DEBUG)/build.ninja:
 	$(call configure,-Dwerror=true -Ddebug=true -Doptimization=1 -Db_sanitize=address$(comma)undefined -Db_lundef=false -Ddefault_library=shared)
-# A build that was set up before the test tools were installed has to look for them again.
+# A build that was configured before the test tools were installed has to look for them again.
+$(PLAIN)/has-tests: | $(PLAIN)/build.ninja
+	$(call configure,--reconfigure -Dtests=true)
+	@touch $@
 build/%/has-test-tools: | build/%/build.ninja
 	$(call configure,--reconfigure)
 	@touch $@
@@ -57,7 +64,7 @@ build/%/has-test-tools: | build/%/build.ninja
 build: setup $(RELEASE)/build.ninja
 	@echo "== The release build ends with link-time optimisation, which takes some minutes"
 	@scripts/compile $(RELEASE) programs
-debug: setup-check $(DEBUG)/build.ninja
+debug: setup-all $(DEBUG)/build.ninja
 	@scripts/compile $(DEBUG)
 
 run: setup $(PLAIN)/build.ninja
@@ -65,10 +72,12 @@ run: setup $(PLAIN)/build.ninja
 	@mkdir -p build/tour
 	@TMPDIR="$(CURDIR)/build/tour" scripts/walk $(PLAIN)
 
-test: debug
-	@scripts/run-tests quick $(DEBUG)
-check: setup-check $(PLAIN)/has-test-tools $(DEBUG)/build.ninja
+check test: check-short $(if $(filter-out 0,$(STRICT)),check-rest)
+check-all: check-short check-rest
+check-short: setup-check $(PLAIN)/has-tests
 	@scripts/run-tests check $(DEBUG) $(PLAIN)
+check-rest: bench-check $(PLAIN)/has-tests $(PLAIN)/has-test-tools $(DEBUG)/build.ninja
+	@STRICT=1 scripts/run-tests check-rest $(DEBUG) $(PLAIN)
 soak: setup-soak debug $(RELEASE)/has-test-tools
 	@scripts/run-tests soak $(DEBUG) $(RELEASE) $(if $(filter-out 0,$(CONTINUE)),--continue)
 
@@ -76,7 +85,7 @@ soak: setup-soak debug $(RELEASE)/has-test-tools
 bench: build $(if $(REFERENCE),setup-soak)
 	@scripts/compile $(RELEASE)
 	@bench/run $(RELEASE) $(if $(REFERENCE),--reference "$(REFERENCE)") $(if $(filter-out 0,$(CONTINUE)),--continue)
-bench-check: setup-check $(RELEASE)/build.ninja
+bench-check: setup-all $(RELEASE)/build.ninja
 	@scripts/compile $(RELEASE) bench/bench-parse bench/bench-tasks
 	@bench/check $(RELEASE)
 fuzz: setup-soak
@@ -91,7 +100,7 @@ docs: debug
 	@$(DEBUG)/tests/docs/docs_config docs/reference/configuration.md etc/kapacitor.conf
 	@scripts/help-pages reference $(DEBUG)/cmd docs/reference/commands.md
 	@python3 -B tests/docs/screenshots.py $(DEBUG) docs/images
-format: setup-check
+format: setup-all
 	scripts/list-sources '\.[ch]$$' | xargs clang-format-14 -i
 install: build
 	@PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" scripts/install-files $(RELEASE)

@@ -84,7 +84,8 @@ kap_for_tests = kap
 # The programs have only the objects that they use. With sanitizers, a client takes three times as long to start otherwise.
 kap_for_programs = kap
 if get_option('default_library') == 'static'
-    kap_for_tests = declare_dependency(include_directories: includes, dependencies: deps,
+    # The linker need not read the libraries behind this one again for each program, which would take half of its time.
+    kap_for_tests = declare_dependency(include_directories: includes, dependencies: deps, link_args: '-Wl,--allow-shlib-undefined',
         link_with: shared_library('kap-for-tests', objects: kap_lib.extract_all_objects(recursive: true), dependencies: deps,
                                   build_by_default: false))
 else
@@ -96,7 +97,7 @@ if get_option('fuzz')
     subdir('tests/fuzz')
     subdir_done()
 endif
-# What `make build` builds, and what `make check` needs of a release build besides.
+# What `make build` builds, and what the tests need of a build without sanitizers besides.
 user_programs = []
 check_programs = []
 subdir('cmd')

@@ -1,6 +1,6 @@
-"""The steps of `make test`, `make check` and `make soak`. scripts/run-tests runs them.
+"""The steps of `make check`, `make check-rest` and `make soak`. scripts/run-tests runs them.
 
-`make test` and `make check` use fixed seeds, so that a rare fault does not stop an unrelated change. `make soak` uses fresh ones.
+The two checks use fixed seeds, so that a rare fault does not stop an unrelated change. `make soak` uses fresh ones.
 """
 import enum
 import json
@@ -11,22 +11,26 @@ import sys
 from collections.abc import Callable
 from typing import NamedTuple
 
+from guarantees import read_guarantees
+
 HERE = pathlib.Path(__file__).resolve().parent
 DURATIONS = HERE / 'e2e/durations.json'
 SECONDS_PER_TEST = 10  # the estimate for a step that DURATIONS does not have
 CORES = len(os.sched_getaffinity(0))
 PYTHON = sys.executable
-STRICT = os.environ.get('STRICT', '') not in ('', '0')  # as in CI
 RELEASE, DEBUG = 'build/programs', 'build/sanitizers'
 NETWORKS = ('namespaces', 'virtual networks')
 SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30, 'tasks': 30}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
-# The cases of the judges in `make check`. Each takes less than two minutes. Seed 7 of twin has task-redundancy = 2,
+# The cases of the judges in `make check-all`. Each takes less than two minutes. Seed 7 of twin has task-redundancy = 2,
 # so seed 8 runs with the default.
 JUDGED = {'rig.balancer': '1 --untimed', 'rig.subscription': '4 --untimed', 'rig.telegraf': '94 --untimed',
           'twin.telegraf': '7 --untimed', 'twin.subscription': '8 --untimed --without redundancy',
+          'twin.unplugged': 'unplugged --untimed', 'twin.backup': 'backup --untimed',
           'night.oncall': '100', 'night.restarts': '101 --without oncall',
           'site': 'short --hosts 60 --behind 200 --untimed'}
+# This case runs by itself, because it fails if a pause is longer than the manual promises.
+TIMED = {'rig.failover': 'failover'}
 QUIET_FILES = ('scenarios',)  # They use only the build without sanitizers.
 ALONE_PARTS = ('recovery.RateLimit',)  # The members must get enough processor time to exceed a rate.
 
@@ -46,6 +50,7 @@ class Step(NamedTuple):
     needs: tuple[str, ...] = ()  # steps that stand before it in the list
     slots: int = 1  # how many steps of its kind it counts for
     features: tuple[str, ...] = ()  # of the machine: see features.py
+    subject: str = ''  # The summary of a run has a line for each subject, with the number of its tests.
 
 
 class Builds(NamedTuple):
@@ -59,28 +64,24 @@ def make_release_step(b: Builds) -> Step:
 
 
 def list_linters(b: Builds) -> list[Step]:
-    """The linters of C parse all files again, which takes minutes without their cache. So only a strict run has them."""
     def make_step(name: str, needs: tuple[str, ...] = (), features: tuple[str, ...] = ()) -> Step:
         return Step(f'lint/{name}', Load.COMPUTES, f'scripts/lint {b.debug} {name}', needs, features=features)
 
-    steps = [make_step('layout', features=('LLVM 14',)), make_step('layers', (DEBUG,)), make_step('web'), make_step('scripts')]
-    return steps + [make_step('clang-tidy', (DEBUG,), ('LLVM 14',)), make_step('cppcheck', (DEBUG,))] * STRICT
+    return [make_step('layout', features=('LLVM 14',)), make_step('layers', (DEBUG,)), make_step('web'), make_step('scripts'),
+            make_step('clang-tidy', (DEBUG,), ('LLVM 14',)), make_step('cppcheck', (DEBUG,))]
 
 
-def end_to_end(b: Builds, variables: str, of_file: dict[str, str], sanitizes_all: bool) -> list[Step]:
-    """One step for each part that tests/e2e/parts.py finds, the longest first. `of_file` has further variables.
-
-    Sanitizers double the cost of a part. Without `sanitizes_all`, only the first part of each file has them."""
+def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]:
+    """One step for each part that tests/e2e/parts.py finds, the longest first. `of_file` has further variables."""
     known = json.loads(DURATIONS.read_text())
     parts = json.loads(subprocess.run(['env', variables, PYTHON, HERE / 'e2e/parts.py', 'list', b.debug], stdout=subprocess.PIPE,
                                       check=True).stdout)
-    first_parts = {part['name'].split('.')[0]: part for part in reversed(parts)}
     parts.sort(key=lambda part: -known.get(f'e2e/{part["name"]}', SECONDS_PER_TEST * part['tests']))
     steps = []
     for part in parts:
         file = part['name'].split('.')[0]
         load = Load.ALONE if part['name'] in ALONE_PARTS else Load.QUIET if file in QUIET_FILES else Load.WAITS
-        first = b.debug if load is Load.WAITS and (sanitizes_all or part is first_parts[file]) else b.release
+        first = b.debug if load is Load.WAITS else b.release
         second = b.release if part['release'] else first
         needs = tuple(name for name, build in ((DEBUG, b.debug), (RELEASE, b.release)) if build in (first, second))
         command = [variables, of_file.get(file), 'scripts/isolate' * ('namespaces' in part['features']),
@@ -89,40 +90,55 @@ def end_to_end(b: Builds, variables: str, of_file: dict[str, str], sanitizes_all
     return steps
 
 
-def unit_tests(b: Builds) -> str:
-    # Meson shows the output only of tests that failed, but a skipped test has to be seen as well.
-    return (f'meson test -C {b.debug} --no-rebuild --print-errorlogs --no-suite sim --num-processes 2 --timeout-multiplier 3 '
-            f'--logbase unit && ! grep -a "^.  SKIPPED " {b.debug}/meson-logs/unit.txt')
+def make_unit_command(build: str, selection: str) -> str:
+    """Meson shows the output only of programs that failed. So the command then prints the skipped tests, for which
+    scripts/run-tests fails the step, and the number of all tests that passed."""
+    summary = r'/^.  SKIPPED / { print } /^.  PASSED / { n += $4 } END { print n " passed, 0 failed" }'
+    return (f'meson test -C {build} --no-rebuild --print-errorlogs {selection} --num-processes 2 --timeout-multiplier 3 '
+            f"--logbase unit && awk '{summary}' {build}/meson-logs/unit.txt")
 
 
-def quick(b: Builds, seed: int) -> list[Step]:
-    return [Step('unit', Load.WAITS, unit_tests(b), slots=3),  # with the seeds of the fuzz targets
-            Step('golden', Load.WAITS, f'scripts/run-golden {b.debug} --timed no', slots=3),
-            Step('golden.timed', Load.ALONE, f'scripts/run-golden {b.debug} --timed yes'),
-            Step('compare', Load.COMPUTES, f'{PYTHON} tests/compare/test_differences.py'),
-            Step('sim/sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=5 {b.debug}/tests/sim/sim_delivery random_runs')]
+def list_short_steps(b: Builds, seed: int) -> list[Step]:
+    """The steps of `make check`. They need only the build without sanitizers and loopback, and none of them has to meet a short time."""
+    def make_step(subject: str, name: str, load: Load, command: str, slots: int = 1) -> Step:
+        return Step(name, load, command, (RELEASE,), slots, subject=subject)
+
+    simulators = 'partitions, packet loss and kills on a simulated network'
+    short_tests = dict.fromkeys(test for guarantee in read_guarantees() for test in guarantee.short_tests)
+    return [make_release_step(b),
+            make_step('unit tests', 'unit', Load.COMPUTES, make_unit_command(b.release, '--suite unit')),
+            *(make_step(simulators, f'sim/{name}', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS={runs} {b.release}/tests/sim/sim_{name}')
+              for name, runs in SIMULATORS.items()),
+            make_step('cases recorded from Kapacitor 1.5.7', 'golden', Load.WAITS, f'scripts/run-golden {b.release} --timed no', slots=3),
+            make_step('the clustering guide on live data', 'walk-through', Load.WAITS, f'ONCE=1 scripts/walk {b.release}'),
+            *(make_step("the manual's guarantees, with real servers", f'e2e/{test}', Load.WAITS,
+                        f'KAP_SEED=1 {PYTHON} tests/e2e/parts.py run {b.release} {b.release} {test}') for test in short_tests)]
 
 
-def check(b: Builds, seed: int) -> list[Step]:
-    optimised = {f'sim/{name}': f'KAP_SEED=1000 KAP_SEEDS={runs} {b.release}/tests/sim/sim_{name}' for name, runs in SIMULATORS.items()}
-    optimised |= {'growth': f'tests/growth/check {b.release}',
-                  'determinism': f'{b.release}/bench/determinism',
-                  'lanes': f'{b.release}/bench/lanes',
-                  'churn': f'{b.release}/tests/soak/soak_churn 100000'}
+def list_remaining_steps(b: Builds, seed: int) -> list[Step]:
+    """The steps that `make check-all` adds to those of `make check`."""
+    def make_judge_step(name: str, load: Load, case: str) -> Step:
+        return Step(f'judges/{name}', load, f'{JUDGE} {name.split(".")[0]} {b.release} {case}', (RELEASE,),
+                    features=NETWORKS + ('tap devices',) * name.startswith('twin'))
+
     return [make_release_step(b),
             Step(DEBUG, Load.COMPUTES, f'scripts/compile {b.debug}', slots=CORES),
             *list_linters(b),
-            *(step._replace(needs=(DEBUG,)) for step in quick(b, seed)),
+            # These include the generated pages of the manual, and the seeds of the fuzz targets.
+            Step('unit', Load.WAITS, make_unit_command(b.debug, '--no-suite sim'), (DEBUG,), slots=3),
+            Step('golden', Load.WAITS, f'scripts/run-golden {b.debug} --timed no', (DEBUG,), slots=3),
+            Step('golden.timed', Load.ALONE, f'scripts/run-golden {b.debug} --timed yes', (DEBUG,)),
+            Step('compare', Load.COMPUTES, f'{PYTHON} tests/compare/test_differences.py'),
+            Step('sim/sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=5 {b.debug}/tests/sim/sim_delivery random_runs', (DEBUG,)),
             Step('checks', Load.COMPUTES, f'{PYTHON} tests/test_checks.py'),
             Step('instructions', Load.COMPUTES, f'bench/check {b.release}', (RELEASE,), features=('the reference toolchain',)),
             Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving', (DEBUG,)),
-            *(Step(name, Load.COMPUTES, command, (RELEASE,)) for name, command in optimised.items()),
+            Step('churn', Load.COMPUTES, f'{b.release}/tests/soak/soak_churn 100000', (RELEASE,)),
+            Step('growth', Load.COMPUTES, f'tests/growth/check {b.release}', (RELEASE,)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} 1 --seconds 20', (DEBUG,), slots=2, features=NETWORKS),
-            *(Step(f'judges/{name}', Load.QUIET, f'{JUDGE} {name.split(".")[0]} {b.release} {case}', (RELEASE,),
-                   features=NETWORKS + ('tap devices',) * name.startswith('twin'))
-              for name, case in JUDGED.items()),  # They are the longest of their kind, so they start first.
-            *end_to_end(b, 'KAP_SEED=1', {}, sanitizes_all=STRICT),
-            Step('walk-through', Load.QUIET, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
+            *(make_judge_step(name, Load.QUIET, case) for name, case in JUDGED.items()),  # They are the longest of their kind.
+            *(make_judge_step(name, Load.ALONE, case) for name, case in TIMED.items()),
+            *end_to_end(b, 'KAP_SEED=1', {})]
 
 
 def split_simulations(b: Builds, seed: int) -> dict[str, str]:
@@ -146,7 +162,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                                    '--timeout-multiplier 8',
                  'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"',
                  **split_simulations(b, seed)}
-    waiting = {'unit': f'KAP_SOAK=1 {unit_tests(b)}',
+    waiting = {'unit': 'KAP_SOAK=1 ' + make_unit_command(b.debug, '--no-suite sim'),
                'golden': f'KAP_SOAK=1 scripts/run-golden {b.release}',
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
                **{f'stalls.{copies}': f'{PYTHON} tests/soak/stalls.py {b.release} {seed} {copies}' for copies in range(3)},
@@ -170,7 +186,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
             Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
             *(Step(name, Load.COMPUTES, command, (RELEASE,)) for name, command in computing.items()),
             *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
-            *end_to_end(b, 'KAP_SOAK=1', long_forms, sanitizes_all=True),
+            *end_to_end(b, 'KAP_SOAK=1', long_forms),
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} {seed}..{seed + 4} --influxdb'),
             Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed}..{seed + 2} --influxdb', ('build/threads',)),
@@ -180,4 +196,4 @@ def soak(b: Builds, seed: int) -> list[Step]:
             *(Step(name, Load.ALONE, command, (RELEASE,)) for name, command in alone.items())]
 
 
-MODES: dict[str, Callable[[Builds, int], list[Step]]] = {'quick': quick, 'check': check, 'soak': soak}
+MODES: dict[str, Callable[[Builds, int], list[Step]]] = {'check': list_short_steps, 'check-rest': list_remaining_steps, 'soak': soak}

@@ -17,7 +17,7 @@ sys.path.insert(0, 'tests')
 import features, steps
 features.PROBES['a tape drive'] = 'echo no such device >&2; false'
 command = sys.argv.pop()
-steps.MODES['quick'] = lambda *_: [steps.Step('first', steps.Load.WAITS, command),
+steps.MODES['check-rest'] = lambda *_: [steps.Step('first', steps.Load.WAITS, command),
                                    steps.Step('tape', steps.Load.WAITS, 'false', features=('a tape drive',))]
 runpy.run_path('scripts/run-tests', run_name='__main__')
 '''
@@ -41,7 +41,7 @@ class Checks(unittest.TestCase):
             self.assertFalse(self.is_banned(call), call)
 
     def start_runner(self, command, strict='', options=()):
-        return self.enterContext(subprocess.Popen([sys.executable, '-c', RUNNER, 'quick', self.folder, *options, command], cwd=ROOT, text=True,
+        return self.enterContext(subprocess.Popen([sys.executable, '-c', RUNNER, 'check-rest', self.folder, *options, command], cwd=ROOT, text=True,
                                                   env=os.environ | {'STRICT': strict, 'TMPDIR': str(self.folder / 'tmp')},
                                                   stdout=subprocess.PIPE))
 
@@ -52,13 +52,17 @@ class Checks(unittest.TestCase):
             self.assertIn('tape (requires a tape drive: no such device)', lines[1])
             self.assertEqual((runner.returncode, lines[-1]), (code, last))
 
+    def test_the_last_line_counts_the_tests_of_each_framework(self):
+        command = "echo '[  PASSED  ] 3 test(s).'; echo 'Ran 2 tests in 0.1s'; echo '10 passed, 0 failed  (1.0s)'"
+        self.assertEqual(self.start_runner(command).communicate()[0].splitlines()[-1], '15 passed, 0 failed, 1 skipped')
+
     def test_a_continued_run_has_only_the_steps_that_have_not_passed(self):
         for command, options, code in ('false', [], 1), ('false', ['--continue'], 1), ('true', ['--continue'], 0), ('false', ['--continue'], 0):
             lines = self.start_runner(command, options=options).communicate()[0].splitlines()
             self.assertEqual(lines[-1], f'{1 - code} passed, {code} failed, 1 skipped')
 
     def test_a_run_keeps_the_results_of_a_run_beside_it(self):
-        record = self.folder / 'steps/quick.json'
+        record = self.folder / 'steps/check-rest.json'
         self.start_runner(f"""echo '{{"other": {{"passed": true, "seconds": 1}}}}' >{record}""").communicate()
         self.assertEqual([result['passed'] for result in json.loads(record.read_text()).values()], [True, True])
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Checks that the page on threads lists those of the code, that the tests in the table of guarantees exist,
-and that `make check` tests each guarantee with real servers.
+and that CI tests each guarantee with real servers.
 
 usage: names.py
 """
@@ -13,11 +13,11 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path += [str(ROOT / 'tests'), str(ROOT / 'tests/e2e')]
+from guarantees import Guarantee, read_guarantees  # noqa: E402
 from parts import parts_of  # noqa: E402
-from steps import JUDGED  # noqa: E402
+from steps import JUDGED, TIMED  # noqa: E402
 
-TEST = re.compile(r'`([a-z_]+)\.([a-z0-9_-]+)`')
-ONLY_IN_SOAK = ('| overload ', '| packet loss ')  # the rows whose tests need the whole machine, or minutes
+ONLY_IN_SOAK = ('packet loss',)  # the guarantees whose tests take minutes
 
 
 def threads() -> list[str]:
@@ -30,32 +30,32 @@ def threads() -> list[str]:
             [f'{page} lists the thread "{name}", which the code does not start' for name in listed - started])
 
 
-def is_in_check(file: str, name: str) -> bool:
-    """Whether the end-to-end test exists without KAP_SOAK."""
+def is_existing_test(test: str) -> bool:
+    file, name = test.split('.')
+    path, declaration = {'rig': ('judges/rig/scenarios.py', f"Scenario('{name}'"),
+                         'twin': ('judges/twin/cases.py', f"'{name}': Case(")}.get(file, (f'e2e/test_{file}.py', f'def test_{name}('))
+    return (ROOT / 'tests' / path).exists() and declaration in (ROOT / 'tests' / path).read_text()
+
+
+def is_run_by_ci(test: str) -> bool:
+    file, name = test.split('.')
+    if file in ('rig', 'twin'):
+        return any(step.startswith(f'{file}.') and case.split()[0] == name for step, case in (JUDGED | TIMED).items())
     os.environ.pop('KAP_SOAK', None)
     sys.argv[1:] = ['build', 'build']  # The files read their builds when they are imported.
-    return any(test.endswith(f'.test_{name}') for _, tests in parts_of(importlib.import_module(f'test_{file}')) for test in tests)
+    return any(found.endswith(f'.test_{name}') for _, tests in parts_of(importlib.import_module(f'test_{file}')) for found in tests)
 
 
-def has_short_test(row: str) -> bool:
-    return (any(f'`{case.split(".")[0]}`' in row for case in JUDGED) or
-            any(file != 'rig' and is_in_check(file, name) for file, name in TEST.findall(row)))
-
-
-def guarantees() -> list[str]:
-    def exists(file: str, name: str) -> bool:
-        if file == 'rig':
-            return f"Scenario('{name}'" in (ROOT / 'tests/judges/rig/scenarios.py').read_text()
-        path = ROOT / f'tests/e2e/test_{file}.py'
-        return path.exists() and f'def test_{name}(' in path.read_text()
-
-    table = (ROOT / 'tests/README.md').read_text().split('\n## Guarantees\n')[1].split('\n## ')[0]
-    missing = [f'tests/README.md names the test {file}.{name}, which does not exist'
-               for file, name in TEST.findall(table) if not exists(file, name)]
-    _, *rows = re.findall(r'(?m)^\| .*', table)
-    return missing or [f'tests/README.md names no test of `make check` with real servers for: {row.split("|")[1].strip()}'
-                       for row in rows if not row.startswith(ONLY_IN_SOAK) and not has_short_test(row)]
+def check_guarantee(guarantee: Guarantee) -> list[str]:
+    tests = guarantee.short_tests + guarantee.further_tests
+    if missing := [test for test in tests if not is_existing_test(test)]:
+        return [f'tests/README.md names the test {test}, which does not exist' for test in missing]
+    if not guarantee.short_tests and not guarantee.excuse:
+        return [f'tests/README.md names no test of `make check`, and not what such a test needs, for: {guarantee.promise}']
+    if guarantee.promise not in ONLY_IN_SOAK and not any(map(is_run_by_ci, tests)):
+        return [f'tests/README.md names no test that CI runs with real servers for: {guarantee.promise}']
+    return []
 
 
 if __name__ == '__main__':
-    sys.exit('\n'.join(sorted(threads() + guarantees())) or 0)
+    sys.exit('\n'.join(sorted(threads() + [mistake for row in read_guarantees() for mistake in check_guarantee(row)])) or 0)

@@ -2,7 +2,8 @@
 """Divides the end-to-end tests into parts that run beside each other, and runs one part.
 
     parts.py list DEBUG_BUILD                           the parts, as JSON
-    parts.py run DEBUG_BUILD RELEASE_BUILD NAME         NAME: alerts, alerts.Silences, alerts.Silences.2 or alerts.Silences.test_x
+    parts.py run DEBUG_BUILD RELEASE_BUILD NAME         NAME: alerts, alerts.Silences, alerts.Silences.2, alerts.Silences.test_x,
+                                                        or alerts.x for the test test_x of any class
 
 A part is a class of test_FILE.py. A class is divided further into parts of at most
 `tests_per_part` tests: by default 4, or all of them if they share a setUpClass().
@@ -72,8 +73,14 @@ def list_parts(debug: str) -> None:
     print(json.dumps(found))
 
 
+def find_tests(module: ModuleType, name: str) -> list[str]:
+    """Returns the tests of a part, or the tests with the given name. Any other name is left to unittest."""
+    parts = dict(parts_of(module))
+    return parts.get(name) or [test for tests in parts.values() for test in tests if test.endswith(f'.test_{name}')] or [name]
+
+
 class TimedResult(unittest.TextTestResult):
-    """Prints what each test has cost, which decides whether it belongs to `make check` or to `make soak`."""
+    """Prints what each test has cost, which decides whether it belongs to `make check-all` or to `make soak`."""
 
     def startTest(self, test: unittest.TestCase) -> None:
         self.began = os.times()
@@ -91,7 +98,7 @@ def run_part(debug: str, release: str, name: str) -> None:
 
     def main(*_: object, **__: object) -> NoReturn:
         module, loader = sys.modules['__main__'], unittest.defaultTestLoader
-        suite = loader.loadTestsFromNames(dict(parts_of(module)).get(part, [part]), module) if part else loader.loadTestsFromModule(module)
+        suite = loader.loadTestsFromNames(find_tests(module, part), module) if part else loader.loadTestsFromModule(module)
         result = unittest.TextTestRunner(verbosity=2, resultclass=cast(Any, TimedResult)).run(suite)
         for test, reason in result.skipped:
             print(f'NOT TESTED: {test}: {reason}')

@@ -106,14 +106,14 @@ class Site(Scene):
         self.wait_for_each('working', self.parties, lambda party, _: self.phase in str(party.read_work()))
 
     def check_failure(self, parties):
-        """`make check` has no time for the slow problems, and only makes sure that the server is waiting for those parties."""
+        """`make check-all` has no time for the slow problems, and only makes sure that the server is waiting for those parties."""
         self.begin_phase(DURING)
         self.awaited = {name: party for name, party in parties.items() if SOAK or not party.is_slow}
         self.wait_for_each('named', self.awaited, lambda party, problems: re.search(party.problem, problems))
         self.wait_for_each('held', {name: parties[name] for name in parties.keys() - self.awaited}, lambda party, _: party.gate.held)
 
     def check_recovery(self):
-        """`make check` closes the dead connections, and so does not wait for time limits."""
+        """`make check-all` closes the dead connections, and so does not wait for time limits."""
         self.phase = AFTER  # Responses change before the gates open, and points afterwards.
         for party in self.parties.values():
             party.gate.switch(None)

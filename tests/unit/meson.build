@@ -318,14 +318,24 @@ unit_tests = {
         'trial',
     ],
 }
+# These programs start other servers, need sanitizers, or have tests that must keep pace with the real clock. `make check` leaves
+# them to `make check-all`, so that it skips nothing, and its result does not depend on the speed of the machine.
+demanding_tests = ['alerts/handlers/sinks', 'alerts/notify/dispatch', 'inputs/batch/batch', 'net/rpc/net',
+                   'stream/nodes/allocations', 'stream/udf/node']
 cmocka = dependency('cmocka')
-mosquitto = dependency('libmosquitto') # subscribes to what the handler publishes
+mosquitto = dependency('libmosquitto', required: get_option('b_sanitize') != 'none') # subscribes to what the handler publishes
 foreach folder, names : unit_tests
     foreach name : names
+        is_demanding = folder / name in demanding_tests
+        if folder / name == 'alerts/handlers/sinks' and not mosquitto.found()
+            continue
+        endif
         program = executable('_'.join(['test', folder.split('/')[-1], name]), folder / 'test_' + name + '.c',
-                             include_directories: include_directories('.'), dependencies: [kap, cmocka, mosquitto],
+                             include_directories: include_directories('.'),
+                             dependencies: [kap_for_tests, cmocka, is_demanding ? mosquitto : []],
                              override_options: ['optimization=0']) # optimising a test takes longer than running it
-        test(folder / 'test_' + name, program, suite: 'unit', timeout: 120, workdir: meson.project_source_root(),
+        check_programs += is_demanding ? [] : program
+        test(folder / 'test_' + name, program, suite: is_demanding ? 'demanding' : 'unit', timeout: 120, workdir: meson.project_source_root(),
              env: ['ASAN_OPTIONS=detect_leaks=1:abort_on_error=1', 'UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1'])
     endforeach
 endforeach

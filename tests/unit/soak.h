@@ -1,4 +1,4 @@
-/* Long tests have a short form for `make test`. `make soak` sets KAP_SOAK, and runs the long form. */
+/* Long tests have a short form for `make check`. `make soak` sets KAP_SOAK, and runs the long form. */
 #ifndef KAP_TESTS_UNIT_SOAK_H
 #define KAP_TESTS_UNIT_SOAK_H
 

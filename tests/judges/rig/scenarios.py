@@ -41,6 +41,8 @@ SCENARIOS = [
              ((19.5, 'roll', 'stop', 0), (39.5, 'roll', 'stop', 0)), 65),
     Scenario('kill', 'the member that delivers is killed and comes back after 20 s', 'telegraf',
              ((15, 'kill', 'first'), (35, 'start', 'first')), 60, KILLED),
+    Scenario('failover', 'the member that delivers is killed while points arrive all the time', 'subscription',
+             ((8, 'kill', 'first'),), 16, KILLED),
     Scenario('stop-15s', 'the member that delivers is stopped gracefully for 15 s', 'telegraf',
              ((19, 'stop', 'first'), (34, 'start', 'first')), 55),
     Scenario('dark', 'the member that delivers is cut off from everything for 40 s', 'telegraf',
