@@ -304,7 +304,7 @@ static void forget_task(struct kap_topics *ts, struct kap_reader *r, struct kap_
         return;
     kap_unlock(&ts->lock);
     if (!kap_topics_owes_ends(ts, task))
-        kap_topics_forget_task(ts, task, last_run_ns);
+        kap_topics_delete_of_task(ts, task, last_run_ns);
     kap_lock(&ts->lock);
 }
 

@@ -180,6 +180,8 @@ static struct kap_state *packed(struct kap_topics *ts, struct kap_topic *t, cons
     return small;
 }
 
+/* Each member forgets these states by its own clock, without an entry of the log. That is harmless: the state is OK and no handler
+ * is owed anything, so the next event of its ID is sent in the same way with and without it. */
 static bool is_forgotten(const struct kap_topics *ts, const struct kap_state *st)
 {
     return ts->opts.forget_after_ns > 0 && st->level == KAP_LEVEL_OK && (!st->occurrence || st->occurrence->is_ended) &&

@@ -159,6 +159,8 @@ int64_t kap_rows_expire_at(const struct kap_topics *ts)
     return ts->table.ended ? expires_ns(ts->table.ended) : INT64_MAX;
 }
 
+/* Each member does this by its own clock, without an entry of the log. That is harmless: these occurrences are OK and owe nothing,
+ * so members differ only in when an ended alert leaves the list. */
 void kap_rows_expire(struct kap_topics *ts, int64_t wall_ns)
 {
     while (ts->table.nended > KAP_LISTED_ENDED || kap_rows_expire_at(ts) <= wall_ns)

@@ -5,6 +5,7 @@
  * Followers apply the event and that decision, without definitions and without a clock. The leader also *reviews* a row when
  * its timer is due or a definition has changed: it compares the row with what each destination was sent, and sends the
  * difference (owed.c). Every catch-up, repetition, step of an escalation and late end comes from there.
+ * docs/internals/alerts.md lists what a member removes without an entry.
  *
  * The table does no I/O. The server, the backtest and the tests are drivers of it, each with its own clock.
  * Threads: what changes rows, on one thread, the driver's; functions that say so, on any. The driver is called without the lock. */
@@ -50,6 +51,8 @@ struct kap_table_driver {
     void (*notify)(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note);
     void (*changed)(void *ctx, struct kap_row_name row, int64_t time_ns);
     void (*raise)(void *ctx, struct kap_event *ev);
+    /* Has the leader execute the command, after the events that this member has raised. Any member may call it. */
+    void (*command)(void *ctx, struct kap_str command);
     bool (*has_followers)(void *ctx);
     bool (*has_pending)(void *ctx, struct kap_row_name row); /* deliveries; with the lock held */
     void (*wake)(void *ctx);                                 /* kap_topics_run() has work; any thread */
@@ -119,7 +122,8 @@ void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, st
 /* An endpoint has accepted a notification that this member had begun to send when it still led. */
 void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
 void kap_command_delete_topic(struct kap_str topic, struct kap_buf *out);
-/* This member has called kap_topics_forget_task(). The leader may have got events of the task since it did the same. */
+/* Deletes the anonymous topics of a deleted task, unless their handlers are owed a recovery. Topics that have events of a run that
+ * began after `last_run_ns` belong to a new task with the same ID, and are kept. */
 void kap_command_forget_task(struct kap_str task, int64_t last_run_ns, struct kap_buf *out);
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command);
 

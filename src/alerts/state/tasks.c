@@ -146,7 +146,7 @@ void kap_tasks_refresh(struct kap_topics *ts, struct kap_str task, bool needs_no
     kap_map_free(one);
 }
 
-/* A deleted task is known until its alerts have ended. Then its own topics go. */
+/* A deleted task is known until its alerts have ended. Then the leader is asked to delete its anonymous topics. */
 static bool is_over(const struct kap_task_rules *t, int64_t wall_ns)
 {
     return t->facts.status == KAP_TASK_IS_DELETED && wall_ns - t->since_ns > ORPHAN_NS + 3 * FOLLOWS_NS;
@@ -168,12 +168,13 @@ static void forget_unused(struct kap_topics *ts, struct kap_str task, int64_t wa
     kap_lock(&ts->lock);
     const struct kap_task_rules *t = kap_map_get(ts->table.tasks, task);
     const bool is_deleted = t->facts.status == KAP_TASK_IS_DELETED;
+    const int64_t deleted_ns = t->since_ns; /* A run that began later belongs to a new task with the same ID. */
     const bool goes = is_deleted ? is_over(t, wall_ns) && !has_rows(ts, task) : ts->table.nopen == 0;
     kap_unlock(&ts->lock);
     if (!goes || (is_deleted && kap_topics_owes_ends(ts, task)))
         return;
     if (is_deleted)
-        kap_topics_forget_task(ts, task, INT64_MAX);
+        kap_topics_forget_task(ts, task, deleted_ns);
     kap_lock(&ts->lock);
     forget(ts, task);
     kap_unlock(&ts->lock);

@@ -359,6 +359,8 @@ void kap_topics_close(struct kap_topics *ts, struct kap_str topic)
         t->closed = true;
         t->shown = false;
         t->collected = 0;
+        /* A server that does not persist topics begins each run without states. This is not an entry of the log, so in a cluster
+         * the members on which the task has not stopped keep their rows. */
         if (!ts->opts.persist)
             kap_states_drop(ts, t);
     }
@@ -403,24 +405,61 @@ static bool is_of_later_run(struct kap_topics *ts, const struct kap_topic *t, in
     return false;
 }
 
-void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
+struct topic_names {
+    const struct kap_sym **v;
+    size_t n, cap;
+};
+
+/* Returns the names of the task's anonymous topics, without those that a run after `last_run_ns` has used. The caller frees the
+ * array. */
+static struct topic_names find_topics_of_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
 {
     KAP_AUTO_BUF struct kap_buf prefix = { 0 };
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct kap_str *names = NULL;
-    size_t n = 0, cap = 0, i = 0;
+    struct topic_names names = { 0 };
     struct kap_str name;
-    void *t;
+    void *value;
     kap_buf_addf(&prefix, "main:%.*s:", KAP_STR_ARG(task));
     kap_lock(&ts->lock);
-    while (kap_map_next(ts->topics, &i, &name, &t)) {
+    for (size_t i = 0; kap_map_next(ts->topics, &i, &name, &value);) {
+        const struct kap_topic *t = value;
         if (!kap_str_has_prefix(name, kap_buf_str(&prefix)) || is_of_later_run(ts, t, last_run_ns))
             continue;
-        KAP_GROW(names, cap, n + 1);
-        names[n++] = kap_arena_str(arena, name);
+        KAP_GROW(names.v, names.cap, names.n + 1);
+        names.v[names.n++] = t->name;
     }
     kap_unlock(&ts->lock);
-    for (i = 0; i < n; i++)
-        kap_topics_delete_and_report(ts, names[i]);
-    kap_free(names);
+    return names;
+}
+
+void kap_topics_delete_of_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
+{
+    const struct topic_names names = find_topics_of_task(ts, task, last_run_ns);
+    for (size_t i = 0; i < names.n; i++)
+        kap_topics_delete_and_report(ts, kap_sym_str(names.v[i]));
+    kap_free((void *)names.v);
+}
+
+static bool has_states(struct kap_topics *ts, struct kap_str topic)
+{
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    const bool has = t && t->states.n > 0;
+    kap_unlock(&ts->lock);
+    return has;
+}
+
+void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
+{
+    const struct kap_table_driver *d = &ts->opts.driver;
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_forget_task(task, last_run_ns, &command);
+    if (d->command)
+        d->command(d->ctx, kap_buf_str(&command));
+    /* A topic without rows only holds this member's instances of the script's handlers. The leader does not know it if the task
+     * has run elsewhere, so each member deletes it by itself. That changes no row. */
+    const struct topic_names names = find_topics_of_task(ts, task, last_run_ns);
+    for (size_t i = 0; i < names.n; i++)
+        if (!has_states(ts, kap_sym_str(names.v[i])))
+            kap_topics_delete(ts, kap_sym_str(names.v[i]));
+    kap_free((void *)names.v);
 }

@@ -103,8 +103,8 @@ bool kap_topics_knows(struct kap_topics *ts, struct kap_str topic);
 /* Deletes the topic with its states, but not the definitions of its handlers. Unknown topics are ignored. The store is not
  * told: this applies a deletion of the leader, which users request with kap_command_delete_topic(). */
 void kap_topics_delete(struct kap_topics *ts, struct kap_str topic);
-/* Deletes the topics of the alert nodes of a deleted task, whose last run began at `last_run_ns`. Topics that a new
- * task with the same ID has used already are kept. */
+/* Called on each member that learns of the deletion of a task, whose last run began at `last_run_ns`. It passes
+ * kap_command_forget_task() to the driver, so the task's rows stay until the log has the leader's decision. */
 void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns);
 /* Whether handlers in the task's script have open incidents, or have notified people. */
 bool kap_topics_owes_ends(struct kap_topics *ts, struct kap_str task);

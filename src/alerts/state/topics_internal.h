@@ -184,6 +184,8 @@ struct kap_topic *kap_topics_for_event(struct kap_topics *ts, struct kap_str nam
 void kap_topics_retire_inlines(struct kap_topics *ts, struct kap_topic *t);
 /* Deletes the topic, and tells the store. The caller does not hold the lock. */
 void kap_topics_delete_and_report(struct kap_topics *ts, struct kap_str topic);
+/* Executes kap_command_forget_task() on the leader. The caller does not hold the lock. */
+void kap_topics_delete_of_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns);
 /* Without the lock. */
 void kap_topics_run_internal(struct kap_topics *ts, struct kap_handler *h, struct kap_event *ev, int64_t now_ns);
 enum kap_level kap_topic_level(const struct kap_topic *t);

@@ -117,25 +117,23 @@ struct forget_call {
     struct kap_alerts *a;
     struct kap_str task;
     int64_t last_run_ns;
+    bool awaits_leader; /* This is the result of the call. */
 };
 
 static void forget_on_loop(void *arg)
 {
-    const struct forget_call *c = arg;
+    struct forget_call *c = arg;
+    struct kap_str leader;
     alerts_read_all(c->a); /* processes its last events */
-    if (kap_topics_owes_ends(c->a->topics, c->task))
-        return; /* the topics are deleted later: see alerts/state/tasks.c */
     kap_topics_forget_task(c->a->topics, c->task, c->last_run_ns);
-    if (kap_delivery_stats(c->a->delivery).leads)
-        return;
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
-    kap_command_forget_task(c->task, c->last_run_ns, &command);
-    kap_alerts_command(c->a, kap_buf_str(&command));
+    c->awaits_leader = !kap_delivery_decides(c->a->delivery) && kap_delivery_view(c->a->delivery, &leader, 1) > 0;
 }
 
 void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns)
 {
-    kap_loop_call(a->opts.loop, forget_on_loop, &(struct forget_call){ a, task, last_run_ns });
+    struct forget_call call = { .a = a, .task = task, .last_run_ns = last_run_ns };
+    if (kap_loop_call(a->opts.loop, forget_on_loop, &call) && call.awaits_leader)
+        (void)kap_alerts_await_commands(a);
 }
 
 static void handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)

@@ -88,7 +88,9 @@ void kap_alerts_bundle(struct kap_alerts *a, bool open);
 
 /* Returns when the events that were collected so far are submitted. Any thread. */
 void kap_alerts_catch_up(struct kap_alerts *a);
-/* Deletes the alert state of a deleted task, whose last run began at `last_run_ns`. Any thread. */
+/* Has the leader delete the alert state of a deleted task, whose last run began at `last_run_ns`. If this member has a leader, it
+ * waits up to five seconds for the deletion, so that a new task with the same ID does not continue that state. Any thread but the
+ * loop's. */
 void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns);
 
 /* For the cluster, on the loop's thread. */

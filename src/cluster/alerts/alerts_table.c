@@ -36,6 +36,19 @@ static void raise_event(void *ctx, struct kap_event *ev)
     kap_delivery_accept(a->delivery, &e);
 }
 
+/* The leader executes its own command directly. In the queue it would count as a new alert, with which a member that was removed
+ * from its cluster begins to review rows again. */
+static void pass_command(void *ctx, struct kap_str command)
+{
+    struct kap_alerts *a = ctx;
+    if (kap_delivery_decides(a->delivery)) {
+        kap_topics_execute(a->topics, command);
+        return;
+    }
+    (void)kap_delivery_flush(a->delivery); /* The command would overtake the events that were not offered yet. */
+    kap_alerts_send_command(a, command);
+}
+
 static bool has_followers(void *ctx)
 {
     return kap_delivery_is_read(((const struct kap_alerts *)ctx)->delivery);
@@ -181,6 +194,7 @@ struct kap_table_driver alerts_table_driver(struct kap_alerts *a)
                                       .notify = notify,
                                       .changed = changed,
                                       .raise = raise_event,
+                                      .command = pass_command,
                                       .has_followers = has_followers,
                                       .has_pending = has_pending,
                                       .wake = wake,

@@ -281,6 +281,16 @@ static inline void log_row(void *ctx, struct kap_row_name row, int64_t time_ns)
     kap_topics_load_row(follower(ctx), row, kap_buf_str(&packed), false);
 }
 
+static inline void log_topic_deletion(void *ctx, struct kap_str topic)
+{
+    kap_topics_delete(follower(ctx), topic);
+}
+
+static inline void pass_command(void *ctx, struct kap_str command)
+{
+    kap_topics_execute(leader(ctx), command);
+}
+
 static inline void accept_event(void *ctx, struct kap_event *ev)
 {
     struct world *w = ctx;
@@ -407,10 +417,12 @@ static inline struct kap_topics *member_new(struct world *w, struct kap_alert_ch
                                                 .clock = &w->clock,
                                                 .silences = w->silences,
                                                 .changes = changes,
+                                                .store = { .ctx = w, .delete_topic = log_topic_deletion },
                                                 .driver = { .ctx = w,
                                                             .notify = log_notification,
                                                             .changed = log_row,
                                                             .raise = accept_event,
+                                                            .command = pass_command,
                                                             .has_followers = has_followers,
                                                             .has_pending = has_pending,
                                                             .task = task_facts,

@@ -110,6 +110,91 @@ WORLD_TEST(a_task_that_is_defined_again_in_time_keeps_its_alerts)
     SENT(w, "");
 }
 
+#define OWN_TOPIC "main:t:alert2"
+
+static bool has_own_row(struct kap_topics *ts)
+{
+    struct kap_event_state state;
+    return kap_topics_state(ts, KAP_STR(OWN_TOPIC), KAP_STR("x"), &state, NULL);
+}
+
+/* Members learn of a deletion from the catalog, which is not in order with the log. Each letter is one step: the leader (L) or the
+ * follower (F) learns of the deletion, or the log gets the task's last event (e). */
+TEST(members_agree_on_the_rows_of_a_deleted_task_in_each_order)
+{
+    static const char *const orders[] = { "LeF", "FeL", "eLF", "eFL", "LFe", "FLe" };
+    for (size_t i = 0; i < KAP_COUNT(orders); i++) {
+        struct world *w = world_new(NULL);
+        const struct kap_alert_of who = run_task(w, SCRIPT, true);
+        const int64_t run_ns = w->task.run_ns;
+        raise_of(w, &who, KAP_LEVEL_WARNING);
+        for (const char *step = orders[i]; *step; step++) {
+            if (*step == 'e')
+                raise_of(w, &who, KAP_LEVEL_CRITICAL);
+            else
+                kap_topics_forget_task(*step == 'L' ? leader(w) : follower(w), who.task, run_ns);
+            settle(w);
+            assert_int_equal(has_own_row(leader(w)), *step == 'e');
+            assert_int_equal(has_own_row(follower(w)), *step == 'e');
+        }
+        world_free(w);
+    }
+}
+
+/* The deletion reaches the follower when a new task with this ID has replaced the row on the leader. */
+WORLD_TEST(a_follower_keeps_the_rows_that_the_leader_keeps)
+{
+    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    const int64_t run_ns = w->task.run_ns;
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    const struct kap_alert_of next = run_task(w, SCRIPT, true);
+    struct kap_event *ev = event_now(w, OWN_TOPIC, "y", KAP_LEVEL_CRITICAL);
+    ev->task = next.task;
+    ev->run = next.run;
+    ev->rule = next.rule;
+    KAP_AUTO_BUF struct kap_buf packed = { 0 }, note = { 0 };
+    struct kap_decision d = { .note = &note };
+    note_row(w, row_of(OWN_TOPIC, "y"));
+    kap_event_encode(ev, &packed);
+    kap_topics_apply(leader(w), ev, w->now_ns, &d);
+    kap_decision_done(&d);
+    kap_event_unref(ev);
+    kap_topics_forget_task(follower(w), who.task, run_ns);
+    log_event(w, &packed, kap_buf_str(&note), true);
+    settle(w);
+    assert_true(has_own_row(follower(w)));
+}
+
+WORLD_TEST(the_rows_of_a_deleted_task_stay_until_its_pager_has_the_recovery)
+{
+    define(w, OWN_TOPIC, "h", "pager", "pager", "");
+    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    const int64_t run_ns = w->task.run_ns;
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    w->deleted = "t";
+    for (size_t i = 0; i < MEMBERS; i++)
+        kap_topics_forget_task(w->members[i], who.task, run_ns);
+    advance(w, 5 * KAP_MINUTE + 10 * KAP_S);
+    SENT(w, "pager:CRITICAL pager:OK");
+    assert_true(has_own_row(leader(w)));
+    advance(w, KAP_MINUTE);
+    assert_false(has_own_row(leader(w)));
+}
+
+/* Each member counts the time since the deletion by itself. */
+WORLD_TEST(a_follower_whose_timer_is_first_does_not_drop_the_rows_of_a_deleted_task_alone)
+{
+    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    w->deleted = "t";
+    advance(w, 5 * KAP_MINUTE + 10 * KAP_S);
+    assert_true(has_own_row(follower(w)));
+    w->now_ns += KAP_MINUTE;
+    (void)kap_topics_run(follower(w), false);
+    check_same_rows(w, leader(w), follower(w));
+    assert_false(has_own_row(leader(w)));
+}
+
 /* The task t becomes the task u. */
 static struct kap_alert_of rename_task(struct world *w)
 {

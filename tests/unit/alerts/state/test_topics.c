@@ -416,6 +416,13 @@ TEST(handlers_of_a_task_that_runs_elsewhere)
     kap_graph_unref(g);
 }
 
+static void execute_forget_task(struct kap_topics *ts, int64_t last_run_ns)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_forget_task(KAP_STR("task"), last_run_ns, &command);
+    kap_topics_execute(ts, kap_buf_str(&command));
+}
+
 /* Pending events for handlers of a disabled or deleted task are delivered, including events that reach the topic after
  * that. */
 TEST(handlers_outlive_their_task)
@@ -430,7 +437,7 @@ TEST(handlers_outlive_their_task)
     assert_int_equal(kap_topics_open(ts, name, &node, &e), KAP_OK);
     kap_topics_close(ts, name);
     assert_string_equal(apply(ts, name.p, "x", KAP_LEVEL_CRITICAL, NULL), "out0");
-    kap_topics_forget_task(ts, KAP_STR("task"), 7);
+    execute_forget_task(ts, 7);
     struct kap_handler *h = kap_topics_handler(ts, name, KAP_STR("out0"));
     assert_non_null(h);
     assert_true(h->retired);
@@ -520,9 +527,9 @@ TEST(states_of_deleted_tasks_are_removed)
     apply(ts, "main:task:alert3", "x", KAP_LEVEL_CRITICAL, NULL);
     apply(ts, "main:task2:alert2", "x", KAP_LEVEL_CRITICAL, NULL);
     apply(ts, "shared", "x", KAP_LEVEL_CRITICAL, NULL);
-    kap_topics_forget_task(ts, KAP_STR("task"), 6); /* a new task with this ID has raised events */
+    execute_forget_task(ts, 6); /* a new task with this ID has raised events */
     assert_true(kap_topics_state(ts, KAP_STR("main:task:alert2"), KAP_STR("x"), &st, NULL));
-    kap_topics_forget_task(ts, KAP_STR("task"), 7);
+    execute_forget_task(ts, 7);
     assert_false(kap_topics_state(ts, KAP_STR("main:task:alert2"), KAP_STR("x"), &st, NULL));
     assert_false(kap_topics_state(ts, KAP_STR("main:task:alert3"), KAP_STR("x"), &st, NULL));
     assert_true(kap_topics_state(ts, KAP_STR("main:task2:alert2"), KAP_STR("x"), &st, NULL));
