@@ -1,5 +1,6 @@
 #include "server/services.h"
 
+#include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/http_client.h"
 #include "cluster/once/standby.h"
@@ -77,6 +78,7 @@ static enum kap_status alert_open(void *ctx, struct kap_str topic, const struct 
                                   struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
+    kap_alerts_forget_runs(s->alerts, topic, KAP_TOPIC_OPENS);
     return kap_topics_open(kap_alerts_topics(s->alerts), topic, node, err);
 }
 
@@ -84,6 +86,8 @@ static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_
 {
     const struct kap_daemon_services *s = ctx;
     kap_topics_close(kap_alerts_topics(s->alerts), topic);
+    kap_alerts_forget_runs(s->alerts, topic,
+                           kap_order_has_members(s->order) ? KAP_TOPIC_CLOSED : KAP_TOPIC_CLOSED_ALONE);
 }
 
 static void alert_forget(void *ctx, struct kap_str topic)

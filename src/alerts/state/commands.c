@@ -303,7 +303,8 @@ static void forget_task(struct kap_topics *ts, struct kap_reader *r, struct kap_
     if (r->bad)
         return;
     kap_unlock(&ts->lock);
-    if (!kap_topics_owes_ends(ts, task))
+    /* Rows that are not persisted go with their run, even if a handler is owed a recovery. */
+    if (!ts->opts.persist || !kap_topics_owes_ends(ts, task))
         kap_topics_delete_of_task(ts, task, last_run_ns);
     kap_lock(&ts->lock);
 }

@@ -1,6 +1,7 @@
 #include "alerts/state/topics.h"
 
 #include "alerts/state/topics_internal.h"
+#include "alerts/state/topics_runs.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
 
@@ -359,9 +360,8 @@ void kap_topics_close(struct kap_topics *ts, struct kap_str topic)
         t->closed = true;
         t->shown = false;
         t->collected = 0;
-        /* A server that does not persist topics begins each run without states. This is not an entry of the log, so in a cluster
-         * the members on which the task has not stopped keep their rows. */
-        if (!ts->opts.persist)
+        /* A driver that takes no commands, such as the backtest, has no log. Other drivers call kap_topics_forget_runs(). */
+        if (!ts->opts.persist && !ts->opts.driver.command)
             kap_states_drop(ts, t);
     }
     kap_unlock(&ts->lock);
@@ -431,14 +431,6 @@ static struct topic_names find_topics_of_task(struct kap_topics *ts, struct kap_
     return names;
 }
 
-void kap_topics_delete_of_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
-{
-    const struct topic_names names = find_topics_of_task(ts, task, last_run_ns);
-    for (size_t i = 0; i < names.n; i++)
-        kap_topics_delete_and_report(ts, kap_sym_str(names.v[i]));
-    kap_free((void *)names.v);
-}
-
 static bool has_states(struct kap_topics *ts, struct kap_str topic)
 {
     kap_lock(&ts->lock);
@@ -448,13 +440,39 @@ static bool has_states(struct kap_topics *ts, struct kap_str topic)
     return has;
 }
 
-void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
+void kap_topics_delete_of_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
+{
+    const struct topic_names names = find_topics_of_task(ts, task, last_run_ns);
+    /* If topics are not persisted, a topic without rows may belong to the next run, which has not raised an event yet. */
+    for (size_t i = 0; i < names.n; i++)
+        if (ts->opts.persist || has_states(ts, kap_sym_str(names.v[i])))
+            kap_topics_delete_and_report(ts, kap_sym_str(names.v[i]));
+    kap_free((void *)names.v);
+}
+
+static void send_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
 {
     const struct kap_table_driver *d = &ts->opts.driver;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_forget_task(task, last_run_ns, &command);
     if (d->command)
         d->command(d->ctx, kap_buf_str(&command));
+}
+
+bool kap_topics_forget_runs(struct kap_topics *ts, struct kap_str topic, struct kap_str task, int64_t last_run_ns)
+{
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    const bool is_outdated = !ts->opts.persist && t && t->states.n > 0 && !is_of_later_run(ts, t, last_run_ns);
+    kap_unlock(&ts->lock);
+    if (is_outdated)
+        send_forget_task(ts, task, last_run_ns);
+    return is_outdated;
+}
+
+void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
+{
+    send_forget_task(ts, task, last_run_ns);
     /* A topic without rows only holds this member's instances of the script's handlers. The leader does not know it if the task
      * has run elsewhere, so each member deletes it by itself. That changes no row. */
     const struct topic_names names = find_topics_of_task(ts, task, last_run_ns);

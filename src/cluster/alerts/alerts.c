@@ -2,6 +2,7 @@
 
 #include "alerts/notify/burst.h"
 #include "alerts/state/topics_collected.h"
+#include "alerts/state/topics_runs.h"
 #include "base/duration.h"
 #include "base/expect.h"
 #include "base/map.h"
@@ -10,6 +11,8 @@
 #include "cluster/alerts/dead_letters.h"
 #include "alerts/handlers/handlers.h"
 #include "storage/alert_db.h"
+#include "tasks/task.h"
+#include <assert.h>
 #include <pthread.h>
 
 static void settle(void *arg);
@@ -120,19 +123,74 @@ struct forget_call {
     bool awaits_leader; /* This is the result of the call. */
 };
 
+static bool follows_leader(const struct kap_alerts *a)
+{
+    struct kap_str leader;
+    return !kap_delivery_decides(a->delivery) && kap_delivery_view(a->delivery, &leader, 1) > 0;
+}
+
 static void forget_on_loop(void *arg)
 {
     struct forget_call *c = arg;
-    struct kap_str leader;
     alerts_read_all(c->a); /* processes its last events */
     kap_topics_forget_task(c->a->topics, c->task, c->last_run_ns);
-    c->awaits_leader = !kap_delivery_decides(c->a->delivery) && kap_delivery_view(c->a->delivery, &leader, 1) > 0;
+    c->awaits_leader = follows_leader(c->a);
 }
 
 void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns)
 {
     struct forget_call call = { .a = a, .task = task, .last_run_ns = last_run_ns };
     if (kap_loop_call(a->opts.loop, forget_on_loop, &call) && call.awaits_leader)
+        (void)kap_alerts_await_commands(a);
+}
+
+/* Returns a time that separates the task's finished runs from later ones, or 0 if it is not known. It comes from the definition and
+ * not from the clock, because another member may have begun a run of which this member has not heard yet. */
+static int64_t find_last_finished_run(struct kap_tasks *tasks, struct kap_str task)
+{
+    struct kap_task_copy copy;
+    struct kap_error err;
+    int64_t disabled_run_ns = 0;
+    if (kap_tasks_enabled_run(tasks, task) == 0 && kap_task_copy(tasks, task, &copy, &err) == KAP_OK) {
+        disabled_run_ns = copy.run_ns;
+        kap_task_copy_done(&copy);
+    }
+    const int64_t enabled_run_ns = kap_tasks_enabled_run(tasks, task); /* It may have been enabled before the copy. */
+    return enabled_run_ns ? enabled_run_ns - 1 : disabled_run_ns;
+}
+
+struct forget_runs_call {
+    struct kap_alerts *a;
+    struct kap_str topic, task;
+    enum kap_topic_use use;
+    bool awaits_leader; /* This is the result of the call. */
+};
+
+static void forget_runs_on_loop(void *arg)
+{
+    struct forget_runs_call *c = arg;
+    struct kap_alerts *a = c->a;
+    if (a->closed || !a->tasks)
+        return;
+    alerts_read_all(a); /* processes the last events of the run */
+    const int64_t last_run_ns = c->use == KAP_TOPIC_CLOSED_ALONE ? INT64_MAX
+                                                                 : find_last_finished_run(a->tasks, c->task);
+    const bool has_asked = last_run_ns && kap_topics_forget_runs(a->topics, c->topic, c->task, last_run_ns);
+    c->awaits_leader = has_asked && c->use == KAP_TOPIC_OPENS && follows_leader(a);
+}
+
+void kap_alerts_forget_runs(struct kap_alerts *a, struct kap_str topic, enum kap_topic_use use)
+{
+    const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
+    const struct kap_str scope = KAP_STR("main:"); /* A replay deletes its topics when it ends. */
+    if (alert->persist_topics || !kap_str_has_prefix(topic, scope))
+        return;
+    const char *task = topic.p + scope.n, *colon = memchr(task, ':', topic.n - scope.n);
+    assert(colon);
+    struct forget_runs_call call = {
+        .a = a, .topic = topic, .task = kap_strn(task, (size_t)(colon - task)), .use = use
+    };
+    if (kap_loop_call(a->opts.loop, forget_runs_on_loop, &call) && call.awaits_leader)
         (void)kap_alerts_await_commands(a);
 }
 

@@ -12,6 +12,15 @@ void kap_alerts_send_command(struct kap_alerts *a, struct kap_str command);
 /* Waits until the leader has executed the commands. False: it has not within five seconds, and will do so later. */
 bool kap_alerts_await_commands(struct kap_alerts *a);
 
+enum kap_topic_use {
+    KAP_TOPIC_OPENS,        /* A replica of the task is about to start. */
+    KAP_TOPIC_CLOSED,       /* A replica has stopped. Its run may continue on other members. */
+    KAP_TOPIC_CLOSED_ALONE, /* The task has stopped on a single server. */
+};
+/* With persist-topics = false, has the leader delete the rows that finished runs have left in the anonymous topic of an alert
+ * node. Before the topic opens, it waits up to five seconds for that deletion, if this member has a leader. */
+void kap_alerts_forget_runs(struct kap_alerts *a, struct kap_str topic, enum kap_topic_use use);
+
 /* A handler that has deliveries to make and makes none. Borrowed for the call. */
 struct kap_stuck_handler {
     struct kap_str topic, handler;

@@ -57,6 +57,7 @@ struct world {
     struct kap_graph *graph;
     struct kap_row_name elder; /* all other alerts join its incident */
     bool has_storm;            /* members that start from now on take all alerts for one storm */
+    bool is_volatile;          /* New members have persist-topics = false. */
     struct kap_buf covered;    /* "ID by USER" */
     /* They may be NULL. */
     void (*on_queued)(struct world *w, const struct notification *n);
@@ -413,7 +414,7 @@ static inline void cover(void *ctx, struct kap_row_name row, struct kap_str by, 
 static inline struct kap_topics *member_new(struct world *w, struct kap_alert_changes *changes)
 {
     const struct kap_topics_options options = { .types = endpoint_types,
-                                                .persist = true,
+                                                .persist = !w->is_volatile,
                                                 .clock = &w->clock,
                                                 .silences = w->silences,
                                                 .changes = changes,

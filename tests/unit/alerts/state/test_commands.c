@@ -2,6 +2,7 @@
 #include "driver.h"
 
 #include "alerts/handlers/handlers.h"
+#include "alerts/state/topics_runs.h"
 #include "lang/tick/tick.h"
 #include "stream/nodes/nodes.h"
 
@@ -193,6 +194,60 @@ WORLD_TEST(a_follower_whose_timer_is_first_does_not_drop_the_rows_of_a_deleted_t
     (void)kap_topics_run(follower(w), false);
     check_same_rows(w, leader(w), follower(w));
     assert_false(has_own_row(leader(w)));
+}
+
+static void stop_persisting(struct world *w)
+{
+    w->is_volatile = true;
+    for (size_t i = 0; i < MEMBERS; i++) {
+        kap_topics_free(w->members[i]);
+        w->members[i] = member_new(w, NULL);
+    }
+}
+
+WORLD_TEST(rows_that_are_not_persisted_stay_when_a_replica_stops)
+{
+    stop_persisting(w);
+    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    for (size_t i = 0; i < MEMBERS; i++) {
+        kap_topics_close(w->members[i], who.anonymous);
+        assert_false(kap_topics_forget_runs(w->members[i], who.anonymous, who.task, w->task.run_ns - 1));
+        assert_true(has_own_row(w->members[i]));
+    }
+    check_same_rows(w, leader(w), follower(w));
+}
+
+WORLD_TEST(rows_that_are_not_persisted_go_with_their_run_on_all_members)
+{
+    stop_persisting(w);
+    define(w, OWN_TOPIC, "h", "pager", "pager", ""); /* The recovery that it is owed does not keep the row. */
+    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    assert_true(kap_topics_forget_runs(follower(w), who.anonymous, who.task, w->task.run_ns));
+    assert_false(has_own_row(leader(w)));
+    assert_false(has_own_row(follower(w)));
+}
+
+WORLD_TEST(a_late_command_keeps_the_rows_of_the_next_run)
+{
+    stop_persisting(w);
+    KAP_AUTO_BUF struct kap_buf late = { 0 };
+    kap_command_forget_task(KAP_STR("t"), w->now_ns, &late);
+    advance(w, KAP_S);
+    const struct kap_alert_of next = run_task(w, SCRIPT, true);
+    raise_of(w, &next, KAP_LEVEL_CRITICAL);
+    kap_topics_execute(leader(w), kap_buf_str(&late));
+    assert_true(has_own_row(leader(w)));
+    assert_true(has_own_row(follower(w)));
+}
+
+WORLD_TEST(persisted_rows_outlive_their_run)
+{
+    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    assert_false(kap_topics_forget_runs(follower(w), who.anonymous, who.task, w->task.run_ns));
+    assert_true(has_own_row(leader(w)));
 }
 
 /* The task t becomes the task u. */
