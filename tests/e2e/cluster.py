@@ -22,6 +22,7 @@ from endpoint import Endpoint
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 HANG = '|where(lambda: cbrt("v") > -1.0)'  # see Member.plant_hang()
 SOAK = bool(os.environ.get('KAP_SOAK'))
+SEED = int(os.environ.get('KAP_SEED') or (random.SystemRandom().randrange(1 << 32) if SOAK else 1))
 SERVERS = ROOT / 'build/servers'  # scripts/install-packages unpacks them
 os.environ['PATH'] = f'{SERVERS}/usr/bin:{SERVERS}/usr/sbin:{os.environ["PATH"]}'
 
@@ -38,6 +39,12 @@ def requires(*features):
             test.features = features
         return test
     return mark
+
+
+def make_random():
+    """Returns a generator for a random test, and prints how to repeat its numbers. Only a soak uses a fresh seed by default."""
+    print(f'repeat with KAP_SEED={SEED}', flush=True)
+    return random.Random(SEED)
 
 
 class Failed(Exception):

@@ -11,7 +11,7 @@ import sys
 import time
 
 from backlog import Overload
-from cluster import ROOT, requires, self_signed, wait_for
+from cluster import ROOT, make_random, requires, self_signed, wait_for
 from endpoint import Endpoint
 from kafka import Topic
 from problem_scene import case, edit_config, restart
@@ -185,8 +185,9 @@ def overflow_the_input_log(scene, interval):
     config.write_text(f'{config.read_text()}\n[input]\nsize = "1m"\n[task]\nsnapshot-interval = "{interval}"\n')
     scene.start()
     scene.define('t', HOURLY_MEAN)
+    rng = make_random()
     for _ in range(200):
-        scene.first.write(f'm v=1,s="{os.urandom(10000).hex()}"')
+        scene.first.write(f'm v=1,s="{rng.randbytes(10000).hex()}"')
     scene.first.get('/input/schema')  # waits for the log
 
 

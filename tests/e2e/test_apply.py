@@ -6,9 +6,7 @@ usage: test_apply.py DEBUG_BUILD [RELEASE_BUILD]
 import filecmp
 import http.server
 import json
-import os
 import pathlib
-import random
 import subprocess
 import sys
 import tempfile
@@ -16,7 +14,7 @@ import threading
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, wait_for  # noqa: E402
+from cluster import SEED, Cluster, make_random, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 CPU = '''dbrp "telegraf"."autogen"
@@ -240,9 +238,8 @@ class Texts(unittest.TestCase):
              '日本', '🔥', '\u00a0', '\u2028', '\ufeff', '\x7f', '\x85', '<b>', '$HOME', 'a,b=c d', '/', '//a', '...', '---', '=~')
 
     def setUp(self):
-        seed = int(os.environ.get('KAP_SEED') or random.randrange(1 << 32))
-        self.random = random.Random(seed)
-        self.said = f'repeat with KAP_SEED={seed}'
+        self.random = make_random()
+        self.said = f'repeat with KAP_SEED={SEED}'
         folder = tempfile.TemporaryDirectory(prefix='kapacitor-texts-')
         self.addCleanup(folder.cleanup)
         self.folder = pathlib.Path(folder.name)

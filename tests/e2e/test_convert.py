@@ -11,7 +11,6 @@ import email.policy
 import json
 import os
 import pathlib
-import random
 import re
 import socket
 import subprocess
@@ -26,11 +25,10 @@ import yaml
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from aiosmtpd.controller import Controller  # noqa: E402
-from cluster import SOAK, Cluster, free_ports, requires, wait_for  # noqa: E402
+from cluster import SOAK, Cluster, free_ports, make_random, requires, wait_for  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-SEED = int(os.environ.get('KAP_SEED') or random.randrange(1 << 32))
 URL = 'http://127.0.0.1:9/'  # Nothing is sent there.
 SMALL = 'route:\n  receiver: a\nreceivers:\n- name: a\n  webhook_configs:\n  - url: ' + URL + '\n'
 LARGE = '''
@@ -82,8 +80,7 @@ class Converting(unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
-        print(f'KAP_SEED={SEED}')
-        self.random = random.Random(SEED)
+        self.random = make_random()
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix='kap-convert-')))
         self.file, self.site = self.folder / 'am.yml', self.folder / 'site'
 

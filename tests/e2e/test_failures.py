@@ -9,7 +9,6 @@ import datetime
 import itertools
 import os
 import pathlib
-import random
 import re
 import signal
 import sys
@@ -17,14 +16,13 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import (SOAK, Cluster, Failed, Sink, duplicates, soak_only, wait_delivered, wait_for, wait_one_view,  # noqa: E402
+from cluster import (SOAK, Cluster, Failed, Sink, duplicates, make_random, soak_only, wait_delivered, wait_for, wait_one_view,  # noqa: E402
                      wait_probes, wait_settled)
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 KILLS = int(os.environ.get('KILLS', '5'))
 EVENTS = int(os.environ.get('EVENTS', str(30 * KILLS)))
 IN_FLIGHT = 0.5 if SOAK else 3  # s between the arrival of an attempt and the kill that lost its answer or its report, at most
-SEED = int(os.environ.get('KAP_SEED', random.randrange(1 << 32)))
 FOLLOWS = "another member delivers the cluster's alerts"
 SCRIPT = '''dbrp "d"."r"
 stream
@@ -212,8 +210,7 @@ class Failures(unittest.TestCase):
         return '\n'.join(sorted(lines, key=lambda x: float(x.split()[0])))
 
     def test_kills_while_alerts_fire(self):
-        rng = random.Random(SEED)
-        print(f'\nseed {SEED}')
+        rng = make_random()
         self.sink.delay = 0.001
         kills, each = [], EVENTS / KILLS
         for _ in range(KILLS):

@@ -4,21 +4,20 @@
 usage: test_flood.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import pathlib
-import random
 import re
 import socket
 import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import soak_only, wait_for  # noqa: E402
+from cluster import make_random, soak_only, wait_for  # noqa: E402
 from test_security import Members, statistics  # noqa: E402
 
 
-def mutated(packet):
+def mutated(packet, rng):
     packet = bytearray(packet)
-    for _ in range(random.randrange(1, 6)):
-        packet[random.randrange(len(packet))] = random.randrange(256)
+    for _ in range(rng.randrange(1, 6)):
+        packet[rng.randrange(len(packet))] = rng.randrange(256)
     return bytes(packet)
 
 
@@ -28,7 +27,7 @@ GOSSIP = [b'\x00\x83\xa3Seq\x01\xa4Node\xa1b', b'\x07\x01\x00\x00', b'\x0c\x00\x
 
 
 class Flood(Members):
-    def streams(self, port, packets, hold):
+    def streams(self, port, packets, hold, rng):
         """Connections that say something wrong; some stay open for a while."""
         for packet in packets:
             s = socket.socket()
@@ -38,7 +37,7 @@ class Flood(Members):
                 s.sendall(packet)
             except OSError:
                 pass  # cut off: as it should be
-            if random.randrange(4):
+            if rng.randrange(4):
                 s.close()
             else:
                 hold.append(s)
@@ -59,21 +58,22 @@ class Flood(Members):
 
     def flood(self, cluster, bad_at_least):
         a, b, c = cluster.members
-        before, hold = statistics(a), []
+        before, hold, rng = statistics(a), [], make_random()
         lines = {m: len(m.log.read_text().splitlines()) for m in (a, b, c)}
         udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.addCleanup(udp.close)
 
         def datagrams():
             for n in range(20000):
-                packet = mutated(random.choice(GOSSIP)) if n % 2 else random.randbytes(random.randrange(1, 1400))
+                packet = mutated(rng.choice(GOSSIP), rng) if n % 2 else rng.randbytes(rng.randrange(1, 1400))
                 udp.sendto(packet, ('127.0.0.1', a.gossip))
             return statistics(a)['gossip_bad_datagrams'] - before['gossip_bad_datagrams'] > bad_at_least
         wait_for('the datagrams are counted', datagrams, 30)  # the kernel drops those that come while the member gets no processor
         rpc = [HELLO, HELLO[:3], HELLO[:50], b'GET / HTTP/1.1\r\n\r\n', b'\x00\x00\x00\x10\x01\x01' + bytes(26), b'\xff' * 16, b'']
+        rng = make_random()  # The number of datagrams so far depends on the machine.
         for _ in range(100):
-            self.streams(a.rpc, [mutated(x) if x and random.randrange(2) else x for x in rpc], hold)
-            self.streams(a.gossip, [mutated(x) for x in GOSSIP] + [random.randbytes(3000)], hold)
+            self.streams(a.rpc, [mutated(x, rng) if x and rng.randrange(2) else x for x in rpc], hold, rng)
+            self.streams(a.gossip, [mutated(x, rng) for x in GOSSIP] + [rng.randbytes(3000)], hold, rng)
         wait_for('all is well', lambda: a.client('kapacitor-ctl', 'status', check=False)[0] == 0, every=0.3)
         for s in hold:
             s.close()

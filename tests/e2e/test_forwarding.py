@@ -10,7 +10,6 @@ import http.server
 import itertools
 import json
 import pathlib
-import random
 import signal
 import socket
 import sys
@@ -21,7 +20,8 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Cluster, Failed, Member, Sink, duplicates, free_ports, soak_only, wait_for, wait_one_view, wait_settled  # noqa: E402
+from cluster import (SOAK, Cluster, Failed, Member, Sink, duplicates, free_ports, make_random, soak_only, wait_for,  # noqa: E402
+                     wait_one_view, wait_settled)
 from influxdb import InfluxDBMock  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -155,13 +155,13 @@ class Forwarding(unittest.TestCase):
     def test_a_write_to_any_member_reaches_all_once(self):
         a, b, c = self.make()
         self.define('sum', COUNT, 3)
-        at, total = 0, 0
+        at, total, rng = 0, 0, make_random()
         for i in range(60):
             at += 1
             total += i
-            random.choice((a, b, c)).write(f'm v={i} {at}\n', 'd', 'r', 's')
-        random.choice((a, b, c)).write(f'm v=0 {at + 1}\n', 'd', 'r', 's')
-        random.choice((a, b, c)).write(f'm v=0 {at + 2}\n', 'd', 'r', 's')
+            rng.choice((a, b, c)).write(f'm v={i} {at}\n', 'd', 'r', 's')
+        rng.choice((a, b, c)).write(f'm v=0 {at + 1}\n', 'd', 'r', 's')
+        rng.choice((a, b, c)).write(f'm v=0 {at + 2}\n', 'd', 'r', 's')
         for member in (a, b, c):
             wait_for(f'{member.hostname} has seen all', lambda m=member: self.sum_at(m) == total)
         # No setting is needed for that.
@@ -385,7 +385,7 @@ class Forwarding(unittest.TestCase):
         a.post('/alerts/topics/t/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': sink.url}})
         for member in self.members:
             wait_for('the handler is there', lambda m=member: m.get('/alerts/topics/t/handlers')['handlers'])
-        sent = 0
+        sent, rng = 0, make_random()
 
         def send(member):
             nonlocal sent
@@ -393,18 +393,18 @@ class Forwarding(unittest.TestCase):
             member.write(f'm,id=e{sent} v=1 {sent}\n', 'd', 'r', 's')
 
         for _ in range(50):
-            send(random.choice((a, b, c)))
+            send(rng.choice((a, b, c)))
         c.kill(signal.SIGKILL)
         began = time.monotonic()
         for _ in range(50):
-            send(random.choice((a, b)))
+            send(rng.choice((a, b)))
         took = time.monotonic() - began
         self.assertLess(took, 8, 'who is gone is waited for at most once')
         c.start()
         self.cluster.wait_alive()
         wait_for('it runs the task again', lambda: self.copies('task') == 3, 20)
         for _ in range(50):
-            send(random.choice((a, b, c)))
+            send(rng.choice((a, b, c)))
         wait_for('all arrive', lambda: len({d.event['id'] for d in sink.all()}) == sent, 20)
         wait_settled(self.members)
         self.assertLessEqual(len(duplicates(sink.all())), 1)  # what was in flight at the kill
@@ -510,7 +510,7 @@ class Forwarding(unittest.TestCase):
         self.cluster.wait_alive()
         wait_for('it runs the task again', lambda: self.copies('kept') == 3, 20)
         with ThreadPoolExecutor(40) as writers:
-            list(writers.map(lambda at: give(at, [late]), random.sample(range(21, 61), 40)))
+            list(writers.map(lambda at: give(at, [late]), make_random().sample(range(21, 61), 40)))
 
         def all_have_it():
             nonlocal at

@@ -6,9 +6,7 @@ usage: test_groups.py DEBUG_BUILD [unittest arguments]
 import collections
 import datetime
 import json
-import os
 import pathlib
-import random
 import subprocess
 import sys
 import time
@@ -16,7 +14,7 @@ import unittest
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Cluster, Failed, Sink, free_ports, requires, soak_only, wait_delivered, wait_for, wait_one_view  # noqa: E402
+from cluster import SOAK, Cluster, Failed, Sink, free_ports, make_random, requires, soak_only, wait_delivered, wait_for, wait_one_view  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 HANDLERS = '/alerts/topics/alertmanager/handlers'
@@ -242,9 +240,9 @@ class BesideAlertmanager(Case):
         """The changes of a round come half an interval before the groups are due. No alert ends during a silence, or in the round after it:
         Alertmanager drops that end, and Kapacitor sends it later. Only a first occurrence begins and ends in one round: Alertmanager
         takes a later one for the end that it has sent already."""
-        interval, seed = 8, int(os.environ.get('KAP_SEED', 1))
+        interval = 8
         self.start_both([['alertname'], ['site', 'severity'], ['...'], []], f'{interval // 2}s', f'{interval}s', ('serverA', 'serverB', 'serverC'))
-        r, firing, silences, began = random.Random(seed), {}, {}, time.monotonic()
+        r, firing, silences, began = make_random(), {}, {}, time.monotonic()
         choices = {'job': ['node', 'db'], 'site': ['ams', 'fra'], 'severity': ['warning', 'critical'], 'instance': list('abcd')}
         kinds = sorted({(r.choice(['Down', 'Full', 'Slow']), tuple((k, r.choice(v)) for k, v in choices.items() if r.random() < .7)) for _ in range(16)})
         ended = set()
@@ -267,7 +265,7 @@ class BesideAlertmanager(Case):
             time.sleep(max(0, began + nth * interval - time.monotonic()))
         time.sleep(interval)
         apart = self.compare_messages()
-        print(f'KAP_SEED={seed}: {len(apart)} equal messages, at most {max(apart):.2f} s apart')
+        print(f'{len(apart)} equal messages, at most {max(apart):.2f} s apart')
         self.assertLess(max(apart), interval)
 
 

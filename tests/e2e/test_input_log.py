@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for, wait_stored  # noqa: E402
+from cluster import Cluster, Sink, make_random, wait_for, wait_stored  # noqa: E402
 from influxdb import InfluxDBMock  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -105,7 +105,8 @@ class InputLog(unittest.TestCase):
         self.define(f"""stream|from().measurement('large')|window().periodCount(1000).everyCount(1000)|alert().crit(lambda: FALSE)
                         stream|from().measurement('m')|cumulativeSum('v').as('n')
                         |alert().crit(lambda: "n" % 2 == 1).message('{{{{ index .Fields "n" }}}}').stateChangesOnly().post('{sink.url}')""")
-        self.write(f'large s="{random.randbytes(10000).hex()}" {i}' for i in range(300))
+        rng = make_random()
+        self.write(f'large s="{rng.randbytes(10000).hex()}" {i}' for i in range(300))
         data = self.server.config.parent
         checkpoint = wait_for('the large checkpoint', lambda: [f for f in data.rglob('t.checkpoint') if f.stat().st_size > 5e6])[0]
         positions, saves = wait_for('the positions', lambda: list(data.rglob('task-positions.checkpoint')))[0], set()

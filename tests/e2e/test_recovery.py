@@ -7,9 +7,7 @@ import collections
 import contextlib
 import itertools
 import json
-import os
 import pathlib
-import random
 import shutil
 import signal
 import sqlite3
@@ -19,7 +17,8 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import HANG, Cluster, Sink, define_on_each, kill_together, soak_only, wait_delivered, wait_for, wait_one_view, wait_stored  # noqa: E402
+from cluster import (HANG, Cluster, Sink, define_on_each, kill_together, make_random, soak_only, wait_delivered, wait_for,  # noqa: E402
+                     wait_one_view, wait_stored)
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -550,7 +549,7 @@ class Recovery(MembersWithATask):
         owner, other = self.make_with_one_replica(changes + '\n' + each)
         wait_one_view(self.members)
         cases = [(before, after) for n in (1, 2, 3) for before in itertools.product(points, repeat=n) for after in itertools.product(points, repeat=2)]
-        hosts = dict(enumerate(random.Random(os.environ.get('KAP_SEED', 1)).sample(cases, 150)))
+        hosts = dict(enumerate(make_random().sample(cases, 150)))
         times, levels, expected = dict.fromkeys(hosts, 30), dict.fromkeys(hosts, 0), collections.defaultdict(list)
 
         def write(side, i):

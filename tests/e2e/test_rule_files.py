@@ -9,7 +9,6 @@ import datetime
 import json
 import os
 import pathlib
-import random
 import signal
 import subprocess
 import sys
@@ -19,7 +18,7 @@ import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
-from cluster import Cluster, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, make_random, soak_only, wait_for  # noqa: E402
 from prometheus_site import Exporter, Prometheus  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -212,7 +211,7 @@ class Promtool(Site):
         return done.returncode, (done.stdout + done.stderr)[:12000]
 
     def compare(self, count):
-        rng = random.Random(int(os.environ.get('KAP_SEED', 1)))
+        rng = make_random()
         series, rules = make_series(rng), make_rules(rng, count)
         self.load_series(series)
         self.save_rules(rules)

@@ -20,6 +20,8 @@ import threading
 import time
 import unittest
 
+from cluster import make_random
+
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 CLUSTER = '876ddfb4-1879-4f40-87e2-4080c04d3096'
 KEY = base64.b64encode(bytes(range(32))).decode()
@@ -337,12 +339,13 @@ class Interop(unittest.TestCase):
         second = self.node(1, '-join', first.addr)
         wait_for('met', lambda: self.all_alive([first, second]))
         host, port = first.addr.rsplit(':', 1)
+        rng = make_random()
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
             for bad in (b'', b'\x07\x01\x00\x00', b'\x0c\x00\x00\x00\x00', b'\x07\xff', b'\x09\x81', b'\x08'):
                 s.sendto(bad, (host, int(port)))
             for n in range(2000):
-                s.sendto(random.randbytes(random.randrange(1, 1400)), (host, int(port)))
-        for bad in (b'\x06\xff', b'\x0a\xff\xff\xff\xff', random.randbytes(5000), b''):
+                s.sendto(rng.randbytes(rng.randrange(1, 1400)), (host, int(port)))
+        for bad in (b'\x06\xff', b'\x0a\xff\xff\xff\xff', rng.randbytes(5000), b''):
             with socket.create_connection((host, int(port)), timeout=5) as c:
                 c.sendall(bad)
         third = self.node(2, '-join', first.addr)

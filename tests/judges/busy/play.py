@@ -40,11 +40,11 @@ disable-subscriptions = true
 '''
 
 
-def respond(request: Request) -> Response:
+def respond(request: Request, chance: random.Random) -> Response:
     """/ok accepts, /slow takes a second, /flaky fails every other time, /refuses answers 400."""
     if 'slow' in request.path:
         time.sleep(1)
-    return 400 if 'refuses' in request.path else 503 if 'flaky' in request.path and random.random() < .5 else 200, b'ok'
+    return 400 if 'refuses' in request.path else 503 if 'flaky' in request.path and chance.random() < .5 else 200, b'ok'
 
 
 class Day:
@@ -57,7 +57,8 @@ class Day:
         self.answers: collections.Counter[tuple[str, int]] = collections.Counter()
         self.over = threading.Event()
         self.restarted = 0.0  # when a member was last started
-        self.endpoint = Endpoint(respond, self.hub).url.rstrip('/')
+        chance = random.Random(f'{seed}/endpoint')
+        self.endpoint = Endpoint(lambda request: respond(request, chance), self.hub).url.rstrip('/')
 
     def ask(self, member: Member, action: str, method: str, path: str, body: Any = None) -> Any:
         began, stream = time.monotonic(), any(word in path for word in ('changes', 'logs', 'trace/'))
