@@ -18,6 +18,7 @@ import threading
 import time
 
 from endpoint import Endpoint
+from sanitizers import has_sanitizers
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 HANG = '|where(lambda: cbrt("v") > -1.0)'  # see Member.plant_hang()
@@ -310,7 +311,8 @@ data_dir = "{self.folder}/data"
 
 class Cluster:
     """Members below one temporary folder, as a context manager that stops them and removes the folder."""
-    ends_by_kill = False  # saves the hand-overs and leak searches of the last stops, whose results are not read
+    ends_by_kill = False  # Saves the time of the last stops. See search_leaks_once() for the exception.
+    has_searched_leaks = False  # in this process
 
     def __init__(self, build, names=('serverA', 'serverB', 'serverC'), config=''):
         self.build, self.folder = build, pathlib.Path(tempfile.mkdtemp(prefix='kapacitor-e2e-'))
@@ -337,10 +339,22 @@ class Cluster:
             wait_for(f'{member.hostname} sees {len(members)} alive',
                      lambda m=member: list(m.statuses().values()) == ['alive'] * len(members), seconds)
 
+    def search_leaks_once(self):
+        """A server searches for leaks only when it stops normally, which takes time. So each process of tests stops one server
+        with sanitizers in this way: the first one that is still running at the end of its test."""
+        running = [member for member in self.members if member.process and member.process.poll() is None]
+        if Cluster.has_searched_leaks or not running or not has_sanitizers(running[0].build):
+            return
+        Cluster.has_searched_leaks = True
+        for member in running:
+            member.kill(signal.SIGCONT)  # A suspended member would delay the stop.
+        running[0].stop()
+
     def __exit__(self, kind, value, trace):
         if kind is not None and not issubclass(kind, KeyboardInterrupt):
             for member in self.members:
                 print(f'--- {member.hostname}\n{member.tail()}', flush=True)
+        self.search_leaks_once()
         for member in self.members:
             if self.ends_by_kill and member.process:
                 member.kill()

@@ -24,7 +24,8 @@ static bool is_armed(void)
     return path && access(path, F_OK) == 0;
 }
 
-static volatile int *volatile nowhere;
+/* sanitizers.py recognises a planted crash by this address. */
+static volatile int *volatile nowhere = (volatile int *)0x660;
 
 __attribute__((noinline)) void planted_crash(void)
 {

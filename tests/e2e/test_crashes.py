@@ -53,9 +53,10 @@ class Faults(unittest.TestCase):
         self.handler('kapacitor')
 
     def environment(self):
+        """A test sends SIGBUS, which the sanitizer must not report as a fault."""
         library = pathlib.Path(BUILD).resolve() / 'tests/e2e/libfaults.so'
         return [f'LD_PRELOAD={library}', f'KAP_FAULTS_ARMED={self.armed}',
-                f'ASAN_OPTIONS={os.environ.get("ASAN_OPTIONS", "")}:verify_asan_link_order=0:symbolize=0']
+                f'ASAN_OPTIONS={os.environ.get("ASAN_OPTIONS", "")}:verify_asan_link_order=0:symbolize=0:handle_sigbus=0']
 
     def supervise(self):
         """Starts each member again when it has ended, as systemd does."""

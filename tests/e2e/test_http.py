@@ -17,6 +17,7 @@ import sys
 import threading
 import time
 import unittest
+import unittest.mock
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -245,8 +246,8 @@ class Many(WithServer):
     COUNT = 10000
 
     def setUp(self):
-        os.environ['ASAN_OPTIONS'] = 'quarantine_size_mb=8'  # what is freed is to be seen as such
-        self.addCleanup(os.environ.pop, 'ASAN_OPTIONS')
+        options = os.environ.get('ASAN_OPTIONS', '') + ':quarantine_size_mb=8'  # what is freed is to be seen as such
+        self.enterContext(unittest.mock.patch.dict(os.environ, ASAN_OPTIONS=options))
         super().setUp()
 
     def open_all(self):

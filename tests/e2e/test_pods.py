@@ -56,7 +56,8 @@ class Pod:
         self.volume.chmod(0o2775)
 
     def environment(self):
-        env = {'PATH': f'{BUILD}/cmd:{os.environ["PATH"]}', 'ASAN_OPTIONS': 'detect_leaks=0:abort_on_error=0',
+        env = {'PATH': f'{BUILD}/cmd:{os.environ["PATH"]}', 'UBSAN_OPTIONS': os.environ.get('UBSAN_OPTIONS', ''),
+               'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':detect_leaks=0:abort_on_error=0',
                'KAPACITOR_CONFIG_PATH': str(ROOT / 'etc/kapacitor.conf'),  # of the package in the image
                'KAPACITOR_LOAD_ENABLED': 'true', 'KAPACITOR_LOAD_DIR': LOAD_DIR}
         fields = {'metadata.name': self.name, 'metadata.namespace': NAMESPACE}

@@ -12,6 +12,7 @@ from typing import Any
 
 from netns import Host
 from network import Network
+from sanitizers import Reports
 
 API = '/kapacitor/v1'
 NO_CONNECTION, NO_RESPONSE = 0, -1  # in place of an HTTP status
@@ -99,7 +100,7 @@ class Member(Host):
             raise Broken(f'{self.name} ended by itself with {self.process.returncode}: {self.log.read_text(errors="replace")[-600:]}')
 
     def defects(self) -> list[str]:
-        """What sanitizers and assertions have written to its log."""
+        """What assertions, and the sanitizers that do not use the folder of reports, have written to its log."""
         return DEFECT.findall(self.log.read_text(errors='replace')) if self.log.exists() else []
 
     # What can happen to it. These are steps of schedules.
@@ -159,7 +160,7 @@ class Cluster:
     """`members` are joined; `spares` are machines for other servers."""
 
     def __init__(self, build: Path, folder: Path, size: int, spares: int = 0, disk_mb: int = 0) -> None:
-        self.network = Network('10.99.8')
+        self.network, self.reports = Network('10.99.8'), Reports(folder)
         self.everyone = [Member(build, self.network, folder, f'server{letter}', disk_mb) for letter in 'ABCDEFGHIJKLMN'[:size + spares]]
         self.members, self.spares = self.everyone[:size], self.everyone[size:]
 
@@ -199,4 +200,4 @@ class Cluster:
         return next(m for m in self.members if m is not member and m.well)
 
     def defects(self) -> list[str]:
-        return [f'{member.name}: {defect}' for member in self.everyone for defect in member.defects()]
+        return [f'{member.name}: {defect}' for member in self.everyone for defect in member.defects()] + self.reports.take_new()
