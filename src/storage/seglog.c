@@ -144,6 +144,8 @@ void kap_seglog_end(struct kap_seglog *log)
 static enum kap_status begin_segment(struct kap_seglog *log, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf head = { 0 };
+    if (log->opts.syncs_full_segments)
+        (void)kap_seglog_sync(log); /* A failure raises a problem, and must not keep later records from the disk. */
     kap_seglog_end(log);
     KAP_TRY(kap_seglog_make_folder(log, err));
     KAP_TRY(make_room(log, err));

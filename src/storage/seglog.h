@@ -34,8 +34,9 @@ uint64_t kap_segment_find(const struct kap_segment *s, int64_t from_ns);
 struct kap_seglog_options {
     const struct kap_segment_format *format;
     uint64_t most_bytes, segment_bytes; /* of all segments; at which one is full */
-    int64_t span_ns;  /* of the times in a segment, so that a record is deleted near its own; 0: any */
-    bool leaves_room; /* on the disk, for files that are more important */
+    int64_t span_ns;          /* of the times in a segment, so that a record is deleted near its own; 0: any */
+    bool leaves_room;         /* on the disk, for files that are more important */
+    bool syncs_full_segments; /* so that kap_seglog_sync() covers all records; sealed segments are always synced */
     /* These may be NULL. They append the head of a new segment, learn of each record that the disk has
      * taken, and append the end of a segment that is sealed. */
     void (*heads)(void *ctx, struct kap_buf *head);

@@ -205,6 +205,7 @@ static struct kap_spool *new_spool(const char *dir, size_t segment_bytes)
     const struct kap_seglog_options opts = { .format = &format,
                                              .most_bytes = UINT64_MAX, /* The queue decides which points it gives up. */
                                              .segment_bytes = segment_bytes,
+                                             .syncs_full_segments = true,
                                              .heads = write_head,
                                              .ctx = s };
     kap_seglog_init(&s->log, dir, &opts);
