@@ -23,6 +23,7 @@ from types import ModuleType
 from typing import Any, NoReturn, cast
 
 import cluster
+import sanitizers
 
 HERE = pathlib.Path(__file__).resolve().parent
 TESTS_PER_PART = 4
@@ -79,7 +80,7 @@ def find_tests(module: ModuleType, name: str) -> list[str]:
     return parts.get(name) or [test for tests in parts.values() for test in tests if test.endswith(f'.test_{name}')] or [name]
 
 
-class TimedResult(unittest.TextTestResult):
+class TimedResult(sanitizers.CheckedResult):
     """Prints what each test has cost, which decides whether it belongs to `make check-all` or to `make soak`."""
 
     def startTest(self, test: unittest.TestCase) -> None:
