@@ -10,6 +10,4 @@ cmocka = dependency('cmocka', required: false)
 if cmocka.found()
     check_programs += executable('determinism', '../tests/unit/stream/nodes/test_determinism.c',
                                  dependencies: [kap_for_tests, cmocka], include_directories: '../tests/unit')
-    check_programs += executable('lanes', '../tests/unit/stream/engine/test_lanes.c', dependencies: [kap_for_tests, cmocka],
-                                 include_directories: '../tests/unit')
 endif

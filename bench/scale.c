@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { LINES = 5000, HOSTS = 10, MANY_HOSTS = 1000, ROUNDS = 3 };
+enum { LINES = 5000, HOSTS = 10, ROUNDS = 3 };
 
 static void fail(const char *why)
 {
@@ -279,20 +279,6 @@ static const char light[] =
     "stream|from().measurement('cpu').groupBy('host')|eval(lambda: \"value\" * 1.8 + 32.0, lambda: sqrt(\"warm\") + "
     "pow(\"value\" / 100.0, 2.0)).as('warm', 'score').keep()|where(lambda: \"score\" > 0.0)"
     "|window().period(10s).every(5s)|mean('score')";
-#define SCORES \
-    "|eval(lambda: sigma(\"score\"), lambda: abs(\"rank\" - \"score\")).as('sigma', 'away').keep()" \
-    "|eval(lambda: pow(\"away\", 1.5) + log(\"score\" + 2.0), lambda: exp(-\"p\" / 50.0) * sqrt(\"p\"), " \
-    "lambda: sin(\"q\") + cos(\"p\") * atan(\"q\")).as('p', 'q', 'r').keep()" \
-    "|eval(lambda: sigma(\"r\"), lambda: pow(\"s\", 1.3) + tanh(\"r\")).as('s', 'u').keep()"
-#define HEAVY(scores) \
-    "stream|from().measurement('cpu').groupBy('host')|eval(lambda: \"value\" * 1.8 + 32.0, lambda: sqrt(\"warm\") + " \
-    "pow(\"value\" / 100.0, 2.0), lambda: exp(-\"score\" / 1000.0) * log(\"warm\" + 1.0))" \
-    ".as('warm', 'score', 'rank').keep()" scores \
-    "|stateCount(lambda: \"sigma\" > 1.0)|where(lambda: \"score\" >= 0.0)" \
-    "|window().period(60s).every(5s)|median('away')|eval(lambda: \"median\" * " \
-    "2.0).as('twice')|groupBy('dc')|max('twice')"
-static const char heavy[] = HEAVY(SCORES);
-static const char heavier[] = HEAVY(SCORES SCORES SCORES SCORES SCORES SCORES);
 
 int main(int argc, char **argv)
 {
@@ -300,7 +286,5 @@ int main(int argc, char **argv)
     for (int tasks = 10; tasks <= 10000; tasks *= 10)
         defined(tasks, bodies);
     two_workers(light, 16, HOSTS, KAP_MAX(bodies / 10, 2));
-    two_workers(heavy, 1, MANY_HOSTS, bodies);
-    two_workers(heavier, 1, MANY_HOSTS, KAP_MAX(bodies / 4, 2));
     return 0;
 }

@@ -154,7 +154,6 @@ def soak(b: Builds, seed: int) -> list[Step]:
                   'groups': f'KAP_SEED={seed}'}
     computing = {'instructions': f'bench/check {b.release}',
                  'determinism': f'{b.release}/bench/determinism',
-                 'lanes': f'{b.release}/bench/lanes',
                  'churn': f'{b.release}/tests/soak/soak_churn 1000000',
                  'moving-states': f'KAP_SEED={seed} KAP_SEEDS=2000 {b.debug}/tests/unit/test_engine_moving',
                  'alert-table': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.debug}/tests/unit/test_state_model',

@@ -49,7 +49,6 @@ static const char *const order[] = {
     "kafka/consumer",
     "batch",
     "once/once",
-    "engine/lane_workers",
     "engine/worker:published",
     "alerts",
     "definitions",

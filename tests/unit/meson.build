@@ -256,9 +256,8 @@ unit_tests = {
         'write_behind',
     ],
     'stream/engine': [
+        'by_task',
         'engine',
-        'idle_cpus',
-        'lanes',
         'moving',
         'ordered',
         'overload',

@@ -27,12 +27,8 @@ static void age_tasks(struct kap_worker *w, void (*age)(struct kap_task *t))
     }
     kap_unlock(&e->tasks_lock);
     for (i = 0; i < n; i++) {
-        struct kap_shard *s = own[i]->shard, *lane;
-        bool failed = false;
         age(own[i]);
-        for (unsigned k = 0; !failed && (lane = kap_lane(s, k)); k++)
-            failed = kap_lane_failed(lane);
-        if (failed)
+        if (kap_shard_has_failed(own[i]->shard))
             kap_worker_task_failed(w, own[i]);
     }
     kap_free((void *)own);

@@ -44,7 +44,7 @@ void kap_budget_measure_process(struct kap_engine *e)
 
 static enum pressure get_own_pressure(const struct kap_shard *s)
 {
-    const int64_t excess = s->budget_bytes ? kap_shard_count_bytes(s) - s->budget_bytes : -1;
+    const int64_t excess = s->budget_bytes ? kap_counter_get(&s->bytes) - s->budget_bytes : -1;
     return excess < 0 ? NONE : excess < s->budget_bytes / 4 ? SHORT : EXHAUSTED;
 }
 

@@ -33,16 +33,16 @@ static void put_aside(struct kap_by_task *q)
     q->now = NULL;
 }
 
-static void work_off(struct kap_worker *w, struct kap_task *t, const struct kap_lane_entry *v, uint32_t n)
+static void work_off(struct kap_worker *w, struct kap_task *t, const struct kap_rows_entry *v, uint32_t n)
 {
-    if (t->shard && !kap_lane_failed(t->shard)) /* it leaves when all is worked off */
+    if (t->shard && !kap_shard_has_failed(t->shard)) /* it leaves when all is worked off */
         kap_shard_rows(t->shard, w->batch, v, n);
 }
 
 static void work_off_waiting(struct kap_worker *w, struct kap_task *t)
 {
     struct kap_by_task *q = &w->by_task;
-    struct kap_lane_entry v[KAP_ROWS_MAX];
+    struct kap_rows_entry v[KAP_ROWS_MAX];
     uint32_t n = 0;
     for (uint32_t at = t->first_point; n < t->npoints; at = q->v[at].next)
         v[n++] = q->v[at].entry;
@@ -57,7 +57,7 @@ static void work_off_waiting(struct kap_worker *w, struct kap_task *t)
 static inline void fetch_task(const struct kap_task *t)
 {
     __builtin_prefetch(t->shard);
-    __builtin_prefetch(&t->shard->lanes);
+    __builtin_prefetch(&t->shard->trace);
     __builtin_prefetch(&t->shard->nodes);
     if (!t->next_by_task)
         return;
@@ -77,7 +77,7 @@ void kap_by_task_run(struct kap_worker *w)
         t->has_points = false;
         if (t->npoints)
             work_off_waiting(w, t);
-        if (t->shard && kap_lane_failed(t->shard)) {
+        if (t->shard && kap_shard_has_failed(t->shard)) {
             t->next_by_task = failed;
             failed = t;
         }
@@ -117,7 +117,7 @@ void kap_by_task_full(struct kap_worker *w)
         work_off(w, t, q->latest, q->nlatest);
         q->nlatest = 0;
     }
-    if (kap_lane_failed(t->shard))
+    if (kap_shard_has_failed(t->shard))
         kap_by_task_run(w);
 }
 

@@ -11,9 +11,8 @@
 #include "stream/engine/engine.h"
 #include "stream/engine/ordered.h"
 #include "stream/engine/recovery.h"
-#include "stream/runtime/lanes.h"
 #include "stream/runtime/rows.h"
-#include "stream/engine/idle_cpus.h"
+#include "stream/runtime/run.h"
 
 #include <semaphore.h>
 
@@ -147,9 +146,8 @@ struct kap_target {
     struct kap_branch *branch;
     struct kap_group *group;
     uint32_t version;     /* of a route: see there */
-    uint32_t n : 23;      /* likewise */
+    uint32_t n : 31;      /* likewise */
     uint32_t decided : 1; /* nothing is left to be found out about its points */
-    uint32_t lane : 8;    /* of the group, once the task has several: stream/runtime/lanes.h */
 };
 
 /* The tasks that read the points of a series, by the ID of the series. There may be millions of them, and most have
@@ -171,10 +169,10 @@ struct kap_index; /* index.c */
 struct kap_by_task {      /* by_task.c: points of the present batch that wait for their tasks */
     struct kap_task *now; /* that the latest ones are for; NULL: none */
     uint32_t most;        /* so many latest ones, and the task's points are worked off */
-    struct kap_lane_entry latest[KAP_ROWS_MAX];
+    struct kap_rows_entry latest[KAP_ROWS_MAX];
     uint32_t nlatest;
     struct kap_waiting_point {
-        struct kap_lane_entry entry;
+        struct kap_rows_entry entry;
         uint32_t next;
     } * v; /* the others, linked by task */
     uint32_t n, cap, free;
@@ -196,9 +194,9 @@ struct kap_worker {
     struct kap_index *index;
     bool quiet; /* no message has come for a while */
     int64_t last_message_ns;
-    int64_t aged_ns;                     /* monotonic: when the groups of its tasks were aged last */
-    int64_t swept_ns;                    /* the same for kap_budget_sweep_groups() */
-    uint32_t new_groups, charged_groups; /* that its tasks have asked for; and that count when lanes last ran for it */
+    int64_t aged_ns;     /* monotonic: when the groups of its tasks were aged last */
+    int64_t swept_ns;    /* the same for kap_budget_sweep_groups() */
+    uint32_t new_groups; /* that its tasks have asked for */
     uint32_t version;
     struct kap_route *routes;
     uint32_t nroutes;
@@ -209,8 +207,7 @@ struct kap_worker {
     int64_t ticked_ns;                  /* monotonic: when it has asked for a tick; 0: an entry has come since */
     _Atomic int64_t logged_ns;          /* of the latest input that was worked off */
     struct kap_feeder *following;       /* passes that retain its input: see catch_up.c */
-    struct kap_lanes *waiting;          /* tasks whose points of it are worked off at its end, by several workers */
-    struct kap_by_task by_task;         /* the others */
+    struct kap_by_task by_task;         /* the points of that batch which wait for their tasks */
     struct kap_task *reads;             /* tasks with points that were read from InfluxDB a moment ago */
     _Atomic int64_t reads_until_ns;
     struct kap_task *counted; /* see kap_task.is_counted */
@@ -297,8 +294,7 @@ struct kap_engine {
     _Atomic int64_t came_ns; /* when the latest points came */
     _Atomic int64_t points, parse_errors, waits;
     _Atomic size_t loop_bytes, inflight;
-    struct kap_idle_cpus idle_cpus;
-    bool spread_always, one_by_one;
+    bool one_by_one;
     unsigned nworkers;
     struct kap_worker *workers;
 };
@@ -330,16 +326,13 @@ void kap_by_task_done(struct kap_by_task *q);
 void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t point);
 void kap_by_task_full(struct kap_worker *w);
 /* Sets the members one by one. A whole entry would be made on the stack in parts, and its copy would wait for those stores. */
-static inline void kap_entry_set(struct kap_lane_entry *x, const struct kap_target *to,
+static inline void kap_entry_set(struct kap_rows_entry *x, const struct kap_target *to,
                                  const struct kap_graph_node *node, uint32_t point)
 {
-    const unsigned lane = to->lane & 15, decided = to->decided;
     x->group = to->group;
     x->node = node;
     x->point = point;
-    x->turn = 0;
-    x->lane = lane;
-    x->decided = decided;
+    x->decided = to->decided;
 }
 void kap_by_task_run(struct kap_worker *w); /* works off all that wait */
 

@@ -44,7 +44,6 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
     e->clock = opts->clock ? opts->clock : &kap_clock_system;
     e->services = opts->services;
     e->limits = limits_of(&opts->limits);
-    e->spread_always = opts->spread_always;
     e->one_by_one = opts->one_by_one;
     const struct kap_series_hooks hooks = { e, kap_input_family_met, kap_input_series_retired };
     e->cache = kap_series_cache_new(e->limits.max_series, &hooks);

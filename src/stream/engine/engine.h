@@ -8,8 +8,6 @@
  * No point is dropped: when a queue is full, kap_engine_write waits, and kap_engine_submit returns so that the
  * caller tries again later. Input from workers (kap_engine_loop) never waits.
  *
- * When a task delays its worker, idle workers help with its groups. The output is the same (stream/runtime/lanes.h).
- *
  * Ownership: the caller of the constructor owns the engine; graphs are referenced; services must outlive the
  * engine. Threads: all functions from any thread, unless their description says otherwise. Nodes and callbacks of
  * the engine may call only kap_engine_loop (services run on workers). */
@@ -46,8 +44,7 @@ struct kap_engine_options {
     const struct kap_clock *clock; /* NULL: the system's */
     const struct kap_services *services;
     struct kap_engine_limits limits;
-    bool spread_always; /* for tests: tasks are worked off by several workers also where nothing is gained by it */
-    bool one_by_one;    /* for tests: each point goes through all nodes before the next one */
+    bool one_by_one; /* for tests: each point goes through all nodes before the next one */
 };
 
 enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap_engine **ret, struct kap_error *err);

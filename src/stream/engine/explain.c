@@ -2,7 +2,6 @@
 
 #include "base/mem.h"
 #include "stream/engine/core.h"
-#include "stream/runtime/lanes.h"
 
 #include <math.h>
 
@@ -14,18 +13,6 @@ struct gathered {
     struct kap_buf why; /* an object; empty: nothing is known */
     struct kap_why_values values;
 };
-
-/* To those of the same kind, or into a free place; the last one takes what is left. */
-static void add_reason(struct kap_node_reason *to, const struct kap_node_reason *r)
-{
-    size_t k = 0;
-    while (k + 1 < KAP_NODE_REASONS && to[k].count && to[k].fmt != r->fmt)
-        k++;
-    to[k].fmt = r->fmt;
-    to[k].count += r->count;
-    if (!to[k].text && r->text)
-        to[k].text = kap_strdup(r->text);
-}
 
 /* The first alert that knows an answer, or the one that is named. */
 static void ask_why(struct kap_shard *s, struct gathered *g)
@@ -57,12 +44,11 @@ static void gather(struct kap_shard *s, void *ctx)
     g->graph = kap_graph_ref(s->graph);
     g->filled_from_ns = s->filled_from_ns;
     g->reasons = kap_calloc(s->n, sizeof *g->reasons);
-    struct kap_shard *lane;
-    for (unsigned l = 0; (lane = kap_lane(s, l)); l++)
-        for (size_t i = 0; i < s->n; i++)
-            for (size_t k = 0; k < KAP_REASONS_ALL && lane->nodes[i].reasons; k++)
-                if (lane->nodes[i].reasons[k].count)
-                    add_reason(&g->reasons[i][k - k % KAP_NODE_REASONS], &lane->nodes[i].reasons[k]);
+    for (size_t i = 0; i < s->n; i++)
+        for (size_t k = 0; k < KAP_REASONS_ALL && s->nodes[i].reasons; k++) {
+            const struct kap_node_reason *r = &s->nodes[i].reasons[k];
+            g->reasons[i][k] = (struct kap_node_reason){ r->fmt, r->count, r->text ? kap_strdup(r->text) : NULL };
+        }
 }
 
 static void drop(struct gathered *g)

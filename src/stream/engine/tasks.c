@@ -1,6 +1,5 @@
 /* Starting, stopping and watching tasks. */
 #include "stream/engine/catch_up.h"
-#include "stream/runtime/lanes.h"
 #include <stdatomic.h>
 
 #include "base/log.h"
@@ -186,9 +185,7 @@ static enum kap_status new_shard(struct kap_engine *e, struct kap_task *t, const
                                  struct kap_error *err)
 {
     t->wall_ahead_ns = kap_engine_wall_ahead(e);
-    KAP_TRY(kap_shard_new(opts->graph, t->id, e->services, &t->shard, err));
-    kap_lanes_prepare(t->shard, e->nworkers);
-    return KAP_OK;
+    return kap_shard_new(opts->graph, t->id, e->services, &t->shard, err);
 }
 
 static enum kap_status open_without_state(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
@@ -863,10 +860,7 @@ uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id)
     kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
     const bool running = t && t->state == KAP_TASK_RUNNING && !t->is_behind;
-    uint64_t moves = running;
-    const struct kap_shard *lane;
-    for (unsigned i = 0; running && (lane = kap_lane(t->shard, i)); i++)
-        moves += (uint64_t)kap_counter_get(&lane->moves);
+    const uint64_t moves = running ? 1 + (uint64_t)kap_counter_get(&t->shard->moves) : 0;
     kap_unlock(&e->tasks_lock);
     return moves;
 }
@@ -892,10 +886,7 @@ int64_t kap_engine_find_largest_task(struct kap_engine *e, struct kap_buf *ret_i
     for (size_t i = 0; kap_map_next(e->tasks, &i, NULL, &task);) {
         const struct kap_task *t = task;
         const bool has_shard = t->state == KAP_TASK_RUNNING || (t->is_behind && t->opening);
-        const struct kap_shard *lane;
-        int64_t bytes = 0;
-        for (unsigned k = 0; has_shard && (lane = kap_lane(t->shard, k)); k++)
-            bytes += kap_counter_get(&lane->bytes);
+        const int64_t bytes = has_shard ? kap_counter_get(&t->shard->bytes) : 0;
         sum += bytes;
         if (bytes > most) {
             most = bytes;

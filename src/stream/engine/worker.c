@@ -1,5 +1,4 @@
 #include "stream/engine/catch_up.h"
-#include "stream/engine/lane_workers.h"
 
 #include "base/activity.h"
 #include "base/duration.h"
@@ -24,9 +23,6 @@
 /* A worker that makes no progress for so long ends the process. One step of a node may be a fit over a large window. */
 enum { FATAL_S = 60 };
 enum { POINTS_AHEAD = 24, SERIES_A_MEASUREMENT = 4096 };
-enum {
-    UNCHARGED_GROUPS = 256
-}; /* New groups take their memory only when their lanes run, and budgets have to see it. */
 
 /* A host's write has a point or two for each task, and to load a task into the processor's caches costs more than these points.
  * So a worker with many tasks sleeps after a write until several more have arrived. Any other message wakes it. */
@@ -180,7 +176,7 @@ static void fire(struct kap_worker *w, struct kap_task *t, int64_t now_ns)
     t->shard->timers_moved = NULL;
     (void)kap_shard_fire(t->shard, now_ns);
     t->shard->timers_moved = shard_timers_moved;
-    if (atomic_load_explicit(&t->shard->failed, memory_order_relaxed))
+    if (kap_shard_has_failed(t->shard))
         kap_worker_task_failed(w, t);
     else
         into_timers(w, t);
@@ -287,11 +283,6 @@ static enum kap_wanted wants(struct kap_branch *b, const struct kap_series *s, s
     return wanted;
 }
 
-static uint8_t lane_number(const struct kap_branch *b, const struct kap_group *g)
-{
-    return b->shard ? kap_lane_number(b->shard, g) : 0;
-}
-
 /* A refused group is released. */
 static bool admit_group(const struct kap_branch *b, struct kap_group *g)
 {
@@ -320,9 +311,7 @@ static void make_route(struct kap_worker *w, struct kap_route *r, const struct k
             is_refused = true;
             continue;
         }
-        targets[wanting++] = (struct kap_target){
-            .branch = found[i], .group = group, .decided = wanted == KAP_WANTED, .lane = lane_number(found[i], group)
-        };
+        targets[wanting++] = (struct kap_target){ .branch = found[i], .group = group, .decided = wanted == KAP_WANTED };
         found[i]->refs++;
     }
     if (wanting > 1) {
@@ -343,8 +332,6 @@ void kap_worker_forget_series(struct kap_worker *w, uint32_t id)
         drop_targets(&w->routes[id]);
 }
 
-static void run_lanes(struct kap_worker *w);
-
 static struct kap_route *route_of(struct kap_worker *w, const struct kap_line_point *p)
 {
     if (p->series_id >= w->nroutes) {
@@ -356,10 +343,6 @@ static struct kap_route *route_of(struct kap_worker *w, const struct kap_line_po
     struct kap_route *r = &w->routes[p->series_id];
     if (r->one.version == w->version)
         return r;
-    if (w->new_groups - w->charged_groups >= UNCHARGED_GROUPS) {
-        w->charged_groups = w->new_groups;
-        run_lanes(w);
-    }
     if (p->series_id % SERIES_A_MEASUREMENT ==
         SERIES_A_MEASUREMENT - 1) /* Series take memory without new groups too. */
         kap_budget_measure_process(w->engine);
@@ -367,52 +350,8 @@ static struct kap_route *route_of(struct kap_worker *w, const struct kap_line_po
     return r;
 }
 
-/* Decided with the first point of a batch that is for the task. */
-static bool is_spread(const struct kap_worker *w, const struct kap_branch *b)
-{
-    const struct kap_lanes *ls = b->shard->lanes;
-    if (b->task->has_points || !ls || atomic_load_explicit(&ls->n, memory_order_relaxed) == 1)
-        return false;
-    return ls->task || w->engine->spread_always || kap_lanes_worth(ls, w->batch->n);
-}
-
-static void put_in_lane(struct kap_worker *w, const struct kap_target *to, size_t i)
-{
-    struct kap_lanes *ls = to->branch->shard->lanes;
-    if (!ls->task) {
-        ls->task = to->branch->task;
-        ls->next_waiting = w->waiting;
-        w->waiting = ls;
-    }
-    kap_lanes_put(ls, to->lane,
-                  &(struct kap_lane_entry){ to->group, to->branch->node->gn, (uint32_t)i, .decided = to->decided });
-}
-
-/* Tasks that fail leave last: routes are made anew then, and what waits knows the old ones. */
-static void run_lanes(struct kap_worker *w)
-{
-    struct kap_lanes *failed = NULL;
-    while (w->waiting) {
-        struct kap_lanes *ls = w->waiting;
-        w->waiting = ls->next_waiting;
-        kap_lanes_run(ls, w->batch, w->engine->spread_always, kap_crew_run, w);
-        if (kap_lane_failed(ls->v[0])) {
-            ls->next_waiting = failed;
-            failed = ls;
-        } else {
-            ls->task = NULL;
-        }
-    }
-    while (failed) {
-        struct kap_task *t = failed->task;
-        failed = failed->next_waiting;
-        kap_worker_task_failed(w, t);
-    }
-}
-
 static void task_failed(struct kap_worker *w, struct kap_task *t)
 {
-    run_lanes(w);
     kap_by_task_run(w);
     kap_worker_task_failed(w, t);
 }
@@ -426,13 +365,12 @@ static void deliver(struct kap_worker *w, const struct kap_target *to, struct ka
         b->task->tap.fn(b->task->tap.ctx, p);
         return;
     }
-    struct kap_shard *lane = kap_lane_of(b->shard, to->group);
     p->group = to->group;
     p->decided = to->decided;
-    kap_shard_point(lane, &lane->nodes[b->node->gn->index], p);
+    kap_shard_point(b->shard, b->node, p);
     p->group = NULL;
     p->decided = false;
-    if (kap_lane_failed(lane))
+    if (kap_shard_has_failed(b->shard))
         task_failed(w, b->task);
 }
 
@@ -481,19 +419,7 @@ void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_
             feed_branch(w, t->branches[k], b, i); /* NOLINT(clang-analyzer-unix.Malloc): then there are none */
 }
 
-/* More input waits behind the present one, and another worker has none, and a processor. */
-static bool needs_help(const struct kap_worker *w, size_t present_bytes)
-{
-    struct kap_engine *e = w->engine;
-    if (e->nworkers == 1 || atomic_load(&w->queued_bytes) <= present_bytes)
-        return false;
-    for (unsigned i = 0; i < e->nworkers; i++)
-        if (atomic_load(&e->workers[i].queued_bytes) == 0)
-            return kap_idle_cpus_some(&e->idle_cpus, kap_clock_mono(&kap_clock_system));
-    return false;
-}
-
-static inline void take_in(struct kap_worker *w, const struct kap_target *to, size_t i, bool spread)
+static inline void take_in(struct kap_worker *w, const struct kap_target *to, size_t i)
 {
     const struct kap_branch *b = to->branch;
     if (b->dead)
@@ -503,8 +429,6 @@ static inline void take_in(struct kap_worker *w, const struct kap_target *to, si
         struct kap_point p;
         kap_line_batch_point(w->batch, i, &room, &p);
         deliver(w, to, &p);
-    } else if (spread && is_spread(w, b)) {
-        put_in_lane(w, to, i);
     } else {
         kap_by_task_put(w, to, (uint32_t)i);
     }
@@ -526,7 +450,7 @@ static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b
     const struct kap_graph_node *node = branch->node->gn;
     const uint32_t nroutes = w->nroutes, version = w->version;
     const size_t end = KAP_MIN(b->n, i + q->most - q->nlatest);
-    struct kap_lane_entry *next = q->latest + q->nlatest;
+    struct kap_rows_entry *next = q->latest + q->nlatest;
     for (; i < end && points[i].series_id < nroutes; i++) {
         const struct kap_target *to = &routes[points[i].series_id].one;
         if (to->version != version || to->n != 1)
@@ -552,7 +476,6 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
 {
     struct kap_input *in = ((struct kap_input_msg *)(void *)m)->in;
     const struct kap_line_batch *b = &in->batch;
-    const bool spread = w->engine->spread_always || needs_help(w, in->bytes);
     if (in->at.position_ns)
         kap_worker_begin_entry(w, &in->at);
     else
@@ -571,10 +494,9 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
         const struct kap_target *targets = kap_route_targets(r);
         for (uint32_t k = 0; k < r->one.n; k++)
             if (!w->reads || !kap_already_read(w, targets[k].branch, i))
-                take_in(w, &targets[k], i, spread);
+                take_in(w, &targets[k], i);
         i++;
     }
-    run_lanes(w);
     kap_by_task_run(w);
     w->batch = NULL;
     kap_pin_entry(0, false);

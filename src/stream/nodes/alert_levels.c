@@ -288,13 +288,13 @@ static bool has_entry(const struct kap_node *n)
     return kap_node_has_replicas(n) && !kap_plan(kap_node_graph(n))->waits;
 }
 
-static enum replayed compare_entries(const struct kap_shard *first, struct latest stored)
+static enum replayed compare_entries(const struct kap_shard *shard, struct latest stored)
 {
     if (!stored.is_of_run || !stored.raised_ns)
         return MAY_BE_SENT;
-    if (first->replay.position_ns < stored.raised_ns)
+    if (shard->replay.position_ns < stored.raised_ns)
         return WAS_SENT;
-    return first->replay.is_entry_time && first->replay.position_ns > stored.raised_ns ? IS_NEW : MAY_BE_SENT;
+    return shard->replay.is_entry_time && shard->replay.position_ns > stored.raised_ns ? IS_NEW : MAY_BE_SENT;
 }
 
 bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
@@ -304,8 +304,8 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
     const bool are_stored = kap_node_services(n)->alerts_are_stored;
     enum replayed place = MAY_BE_SENT;
     if (has_entry(n)) {
-        place = compare_entries(n->shard->first, stored_of(n, s, kg, ev->id));
-        ev->sequence = (uint64_t)n->shard->first->replay.position_ns;
+        place = compare_entries(n->shard, stored_of(n, s, kg, ev->id));
+        ev->sequence = (uint64_t)n->shard->replay.position_ns;
         ev->is_of_entry = place == IS_NEW; /* The log would drop it, as the output IDs of a new replica are too low. */
     }
     if (n->shard->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
@@ -328,7 +328,7 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
  * earlier time than the batch. */
 static bool began_before(const struct kap_node *n, const struct state *s, const struct latest *known, int64_t time_ns)
 {
-    if (s->batch.n && known->raised_ns == n->shard->first->tick_ns)
+    if (s->batch.n && known->raised_ns == n->shard->tick_ns)
         return known->duration_ns > 0;
     return known->time_ns >= time_ns && (uint64_t)known->duration_ns > (uint64_t)known->time_ns - (uint64_t)time_ns;
 }

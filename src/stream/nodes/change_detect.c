@@ -220,7 +220,6 @@ static const struct kap_node_run run = {
     .batch_point = batch_point,
     .save = save,
     .load = load,
-    .per_group = kap_node_is_per_group,
     .reach = reach,
     .needs = needs,
 };

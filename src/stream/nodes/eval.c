@@ -572,12 +572,6 @@ static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_
     kap_emit_barrier(n, b);
 }
 
-/* New tags may be those of another group. */
-static bool per_group(struct kap_node *n, const void *state)
-{
-    return ((const struct state *)state)->cfg->tags.n == 0;
-}
-
 static const struct kap_node_run run = {
     .drops = "an expression failed",
     .state_size = sizeof(struct state),
@@ -593,7 +587,6 @@ static const struct kap_node_run run = {
     .barrier = barrier,
     .save = save,
     .load = load,
-    .per_group = per_group,
     .needs = needs,
     .expressions = expressions,
 };

@@ -15,7 +15,7 @@ struct state {
     const struct kap_sym *tag; /* of a condition "tag" == 'value' that must hold; NULL: none */
     struct kap_str tag_value;
     bool routed;                    /* below the root: the router may have found the group */
-    struct kap_series_times *times; /* with maxAge(); that of the first lane */
+    struct kap_series_times *times; /* with maxAge() */
     struct kap_late_points late;    /* with lateness() */
 };
 
@@ -58,13 +58,6 @@ int64_t kap_from_max_age(const struct kap_graph_node *node)
     return applies ? usual_ns : 0;
 }
 
-static void open_times(struct kap_node *n, struct state *s)
-{
-    const struct state *first = kap_node_first_state(n);
-    const int64_t age_ns = s == first ? kap_from_max_age(kap_node_graph(n)) : 0;
-    s->times = age_ns ? kap_series_times_new(age_ns) : first->times;
-}
-
 static enum kap_status open_from(struct kap_node *n, void *state, struct kap_error *err)
 {
     struct state *s = state;
@@ -87,15 +80,15 @@ static enum kap_status open_from(struct kap_node *n, void *state, struct kap_err
     if (s->cfg->lateness_ns < 0)
         return kap_fail(err, KAP_EINVAL, "lateness must not be negative");
     kap_late_open(&s->late, s->cfg->lateness_ns);
-    open_times(n, s);
+    const int64_t age_ns = kap_from_max_age(gn);
+    s->times = age_ns ? kap_series_times_new(age_ns) : NULL;
     return KAP_OK;
 }
 
 static void close_from(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    if (s == kap_node_first_state(n))
-        kap_series_times_free(s->times);
+    kap_series_times_free(s->times);
     kap_late_close(&s->late, n);
     kap_grouper_close(&s->grouper);
     kap_lambda_state_free(s->where_state);
@@ -291,7 +284,7 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
 static uint32_t emit_recent(struct kap_node *n, struct state *s, const struct kap_rows *r, struct kap_rows passed,
                             uint32_t done)
 {
-    const uint32_t recent = kap_series_times_note_rows(s->times, n, &passed);
+    const uint32_t recent = kap_series_times_note_rows(s->times, &passed);
     if (recent < passed.n)
         for (done = 0; r->at[done] != passed.at[recent];)
             done++;
@@ -337,7 +330,7 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g,
     } else if (s->where_state) {
         kap_lambda_state_save(s->where_state, out);
     } else if (s->times) {
-        kap_series_times_save(s->times, n, out);
+        kap_series_times_save(s->times, out);
     }
 }
 
@@ -458,13 +451,6 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-/* A stateful condition counts over all groups. */
-static bool per_group(struct kap_node *n, const void *state)
-{
-    const struct state *s = state;
-    return s->routed && !s->where_state && !s->cfg->lateness_ns;
-}
-
 static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
 {
     const struct kap_from *cfg = node->config;
@@ -490,7 +476,6 @@ static const struct kap_node_run run = {
     .finish = finish,
     .save = save,
     .load = load,
-    .per_group = per_group,
     .route_key = route_key,
     .route = route,
     .expressions = expressions,

@@ -361,7 +361,7 @@ void kap_reduce_batch_point(struct kap_node *n, void *state, void *gs, const str
     kap_emit_batch_point(n, &q);
 }
 
-/* The result over no values. Its type is that of the group's previous batch: the types of other groups may be in another lane. */
+/* The result over no values. Its type is that of the group's previous batch. */
 static void emit_empty(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g, struct kap_group *kg)
 {
     g->type = s->r->has_typed_zero ? g->previous_type : KAP_FLOAT;

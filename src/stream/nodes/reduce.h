@@ -154,8 +154,7 @@ extern const struct kap_prop kap_reduce_props[];
         .point = kap_reduce_point, .begin = kap_reduce_begin, .batch_point = kap_reduce_batch_point, \
         .end = kap_reduce_end, .batch_ring = kap_reduce_batch_ring, .ring_value = kap_reduce_ring_value, \
         .barrier = kap_reduce_barrier, .progress = kap_reduce_progress, .save = kap_reduce_save, \
-        .load = kap_reduce_load, .per_group = kap_node_is_per_group, .needs = kap_reduce_needs, \
-        .reach = kap_reduce_reach, .latest_ns = kap_reduce_latest, \
+        .load = kap_reduce_load, .needs = kap_reduce_needs, .reach = kap_reduce_reach, .latest_ns = kap_reduce_latest, \
     }
 
 /* Defines kap_node_IDENT from `reducer` and `struct acc` of the file. */

@@ -108,7 +108,6 @@ static const struct kap_node_run run = {
     .interval_ns = interval_ns,
     .save = save,
     .load = load,
-    .per_group = kap_node_is_per_group,
     .needs = needs,
 };
 

@@ -93,7 +93,6 @@ static const struct kap_node_run run = {
     .end = end,
     .barrier = barrier,
     .progress = progress,
-    .per_group = kap_node_is_per_group,
     .reach = reach,
     .moves_times = true,
     .needs = needs,

@@ -245,7 +245,6 @@ const struct kap_node_run kap_tracking_run = {
     .batch_point = batch_point,
     .save = save,
     .load = load,
-    .per_group = kap_node_is_per_group,
     .reach = reach,
     .latest_ns = latest_ns,
     .needs = needs,

@@ -37,9 +37,9 @@ struct state {
     uint64_t back_ns;               /* up to this far before the end, a point is neither late nor far back */
     uint64_t jump_ns;               /* a point that is this far past the end may be of a clock that is ahead */
     const struct kap_sym *host;
-    _Atomic bool lacks_fields; /* of the first lane: a window has left out some */
-    bool has_gaps;             /* every is longer than period */
-    bool is_shifted;           /* the task moves times, so a time ahead of the clock may be right */
+    bool lacks_fields; /* a window has left out some */
+    bool has_gaps;     /* every is longer than period */
+    bool is_shifted;   /* the task moves times, so a time ahead of the clock may be right */
 };
 
 struct group {
@@ -106,22 +106,21 @@ static void close_window(struct kap_node *n, void *state)
     kap_field_buf_done(&s->fields);
 }
 
-static void charge(struct kap_node *n, struct group *g)
+static void charge(struct kap_node *n, struct state *s, struct group *g)
 {
     if (g->ring.bytes == g->charged)
         return;
     kap_node_charge(n, (int64_t)g->ring.bytes - (int64_t)g->charged);
     g->charged = g->ring.bytes;
-    struct state *first = kap_node_first_state(n);
-    if (!first->lacks_fields && (!first->keep.all || (g->ring.others && first->keep.rank != KAP_RANK_NONE)))
-        first->lacks_fields = true;
+    if (!s->keep.all || (g->ring.others && s->keep.rank != KAP_RANK_NONE))
+        s->lacks_fields = true;
 }
 
 static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
     struct group *g = gs;
     kap_ring_done(&g->ring);
-    charge(n, g);
+    charge(n, state, g);
 }
 
 /* At the ends of time. */
@@ -165,7 +164,7 @@ static void emit(struct kap_node *n, struct state *s, struct group *g, struct ka
         .size_hint = (uint32_t)KAP_MIN(g->ring.n, (size_t)UINT32_MAX),
     };
     if (s->windows)
-        kap_windows_emit(s->windows, n, &b, &g->ring, &s->fields);
+        kap_windows_emit(s->windows, &b, &g->ring, &s->fields);
     else
         kap_emit_ring(n, &b, &g->ring, &s->fields);
 }
@@ -370,7 +369,7 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
         pass_time(n, s, g, p->group, p->time_ns);
         kap_ring_push(&g->ring, p, &s->keep);
     }
-    charge(n, g);
+    charge(n, s, g);
 }
 
 /* The one number that is kept of the points; -1: it is another number of things. */
@@ -432,14 +431,16 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
         }
         windows.k = k;
         if (time_ns >= g->next_emit_ns) {
-            pass_time(kap_rows_turn(n, r, k), s, g, r->points->groups[i], time_ns);
+            kap_rows_turn(r, k);
+            pass_time(n, s, g, r->points->groups[i], time_ns);
             ended = kap_rows_failed(r);
         }
         kap_ring_push_number(&g->ring, time_ns, key, type, v[i]);
         if (g->ring.bytes == g->charged)
             continue;
         kap_windows_settle(&windows);
-        charge(kap_rows_turn(n, r, k), g);
+        kap_rows_turn(r, k);
+        charge(n, s, g);
         ended = kap_rows_failed(r);
     }
     s->windows = NULL;
@@ -464,7 +465,7 @@ static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_
         g->late_stay = true;
         g->old_n = g->ring.n;
     }
-    charge(n, g);
+    charge(n, s, g);
 }
 
 /* The number of points in the ring that were in no emitted window. */
@@ -507,7 +508,7 @@ static void pass_progress(struct kap_node *n, void *state, void *gs, struct kap_
         emit_due(n, s, g, kg);
         g->late_stay = true;
         g->old_n = g->ring.n;
-        charge(n, g);
+        charge(n, s, g);
     }
     /* the batch that is due has that time itself */
     kap_emit_progress(n, &(struct kap_progress){ due_ns + g->early - 1, kg });
@@ -618,7 +619,7 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     g->old_n = r.version > 3 ? kap_snap_get_u64(&r) : 0;
     kap_ring_load(&g->ring, &r, &s->keep);
     g->started = g->name != NULL;
-    charge(n, g);
+    charge(n, s, g);
     return kap_snap_end(&r, err);
 }
 
@@ -686,7 +687,6 @@ static const struct kap_node_run run = {
     .save = save,
     .load = load,
     .accepts_state = accepts_state,
-    .per_group = kap_node_is_per_group,
 };
 
 const struct kap_node_type kap_node_window = {

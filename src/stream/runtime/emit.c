@@ -4,7 +4,6 @@
 
 #include "base/activity.h"
 #include "base/mem.h"
-#include "stream/runtime/lanes.h"
 #include "stream/runtime/window_ring.h"
 
 #include <stdatomic.h>
@@ -22,11 +21,8 @@ static inline void *state_of(struct kap_node *n, struct kap_group *g)
 
 void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, bool is_overtaken)
 {
-    struct kap_shard *lane;
-    for (unsigned i = 0; (lane = kap_lane(s, i)); i++) {
-        lane->recovery = phase;
-        lane->is_overtaken = is_overtaken;
-    }
+    s->recovery = phase;
+    s->is_overtaken = is_overtaken;
 }
 
 /* What the node does with the present message. Nobody has had the outputs of old points that are added to the state of
@@ -34,11 +30,11 @@ void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, 
 static inline enum kap_on_past handling(const struct kap_node *n)
 {
     const enum kap_recovery_phase phase = n->shard->recovery;
-    if (phase == KAP_RECOVERY_NONE || (n->run->recovers && !n->shard->first->continues_replica))
+    if (phase == KAP_RECOVERY_NONE || (n->run->recovers && !n->shard->continues_replica))
         return KAP_PAST_RUNS;
     const bool repeats = phase == KAP_RECOVERY_MOVED ? n->run->may_repeat
                                                      : phase == KAP_RECOVERY_RECENT && n->run->is_idempotent;
-    return repeats && !n->shard->first->replay.has_gap ? KAP_PAST_RUNS : n->run->on_past;
+    return repeats && !n->shard->replay.has_gap ? KAP_PAST_RUNS : n->run->on_past;
 }
 
 /* A message that is watched may be timed, or followed, or both. */
@@ -155,7 +151,7 @@ static void deliver_delete_group(struct kap_node *n, struct kap_group *g, int in
 }
 
 /* A group that is not known here is not made known by the passing of time. */
-void kap_node_deliver_progress(struct kap_node *n, const struct kap_progress *p, int in)
+static void deliver_progress(struct kap_node *n, const struct kap_progress *p, int in)
 {
     void *gs = NULL;
     if (p->group && n->grouped && kap_node_has_group(n, p->group))
@@ -227,7 +223,7 @@ void kap_emit_barrier(struct kap_node *n, const struct kap_barrier *b)
 void kap_emit_progress(struct kap_node *n, const struct kap_progress *p)
 {
     for (size_t i = 0; n->progress_wanted && i < n->nout; i++)
-        kap_node_deliver_progress(n->out[i].to, p, n->out[i].in);
+        deliver_progress(n->out[i].to, p, n->out[i].in);
 }
 
 bool kap_node_progress_wanted(const struct kap_node *n)
@@ -308,13 +304,6 @@ void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const st
     kap_emit_end(n, b);
 }
 
-static void end_turn(struct kap_shard *s)
-{
-    kap_timing_end(s, 1);
-    s->entering = NULL;
-    kap_arena_reset(s->scratch);
-}
-
 static void enter(struct kap_shard *s)
 {
     kap_counter_add(&s->moves, 1);
@@ -325,23 +314,9 @@ static void leave(struct kap_shard *s)
 {
     if (s->trace)
         kap_trace_leave(s->trace);
-    end_turn(s);
-}
-
-void kap_shard_relay(struct kap_shard *s, struct kap_node *to, const struct kap_point *p, int in)
-{
-    kap_progress_made();
-    kap_timing_begin(s, 1);
-    s->entering = p;
-    deliver_point(to, p, in);
-    end_turn(s);
-}
-
-void kap_shard_relay_progress(struct kap_shard *s, struct kap_node *to, const struct kap_progress *p, int in)
-{
-    kap_timing_begin(s, 1);
-    kap_node_deliver_progress(to, p, in);
-    end_turn(s);
+    kap_timing_end(s, 1);
+    s->entering = NULL;
+    kap_arena_reset(s->scratch);
 }
 
 void kap_shard_point(struct kap_shard *s, struct kap_node *to, const struct kap_point *p)
@@ -456,8 +431,8 @@ static void finish_node(struct kap_node *n, int in)
         n->run->finish(n, n->state, in);
     if (++n->finished < n->gn->nparents)
         return;
-    for (size_t i = 0; i < n->nout; i++) /* not out[i].to: the way of points may leave the lane there */
-        finish_node(&n->shard->nodes[n->gn->children[i]->index], n->out[i].in);
+    for (size_t i = 0; i < n->nout; i++)
+        finish_node(n->out[i].to, n->out[i].in);
 }
 
 void kap_shard_finish(struct kap_shard *s)

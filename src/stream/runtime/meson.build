@@ -5,7 +5,6 @@ sources += files(
     'emit.c',
     'filling.c',
     'jobs.c',
-    'lanes.c',
     'node.c',
     'other_fields.c',
     'plan.c',

@@ -1,4 +1,4 @@
-#include "stream/runtime/lanes.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/trace.h"
 
 #include "base/activity.h"
@@ -32,11 +32,6 @@ struct kap_str kap_node_task(const struct kap_node *n)
     return n->shard->task;
 }
 
-void *kap_node_first_state(const struct kap_node *n)
-{
-    return n->shard->first->nodes[n->gn->index].state;
-}
-
 bool kap_node_is_replaying(const struct kap_node *n)
 {
     return n->shard->recovery != KAP_RECOVERY_NONE;
@@ -44,23 +39,23 @@ bool kap_node_is_replaying(const struct kap_node *n)
 
 bool kap_node_recovers(const struct kap_node *n)
 {
-    return kap_node_is_replaying(n) || n->shard->first->overlaps;
+    return kap_node_is_replaying(n) || n->shard->overlaps;
 }
 
 bool kap_node_gets_input_since(const struct kap_node *n, int64_t time_ns)
 {
-    const int64_t after_ns = n->shard->first->complete_after_ns;
+    const int64_t after_ns = n->shard->complete_after_ns;
     return after_ns && time_ns >= after_ns;
 }
 
 bool kap_node_has_replicas(const struct kap_node *n)
 {
-    return n->shard->first->has_replicas;
+    return n->shard->has_replicas;
 }
 
 bool kap_node_continues_replica(const struct kap_node *n)
 {
-    return n->shard->first->continues_replica;
+    return n->shard->continues_replica;
 }
 
 struct kap_str kap_node_task_run(const struct kap_node *n)
@@ -111,12 +106,12 @@ int64_t kap_node_now(const struct kap_node *n)
 
 bool kap_node_is_in_query(const struct kap_node *n)
 {
-    return n->shard->first->tick_ns != 0;
+    return n->shard->tick_ns != 0;
 }
 
 int64_t kap_node_input_time(const struct kap_node *n)
 {
-    return n->shard->first->tick_ns ? n->shard->first->tick_ns : kap_node_now(n);
+    return n->shard->tick_ns ? n->shard->tick_ns : kap_node_now(n);
 }
 
 struct kap_arena *kap_node_scratch(struct kap_node *n)
@@ -371,21 +366,12 @@ void kap_node_set_cardinality(struct kap_node *n, int64_t groups)
     kap_counter_add(&n->cardinality, groups - kap_counter_get(&n->cardinality));
 }
 
-int64_t kap_shard_count_bytes(const struct kap_shard *s)
-{
-    int64_t bytes = 0;
-    const struct kap_shard *lane;
-    for (unsigned i = 0; (lane = kap_lane(s, i)); i++)
-        bytes += kap_counter_get(&lane->bytes);
-    return bytes;
-}
-
 void kap_node_charge(struct kap_node *n, int64_t bytes)
 {
-    const struct kap_shard *s = n->shard->first;
+    struct kap_shard *s = n->shard;
     kap_counter_add(&n->bytes, bytes);
-    kap_counter_add(&n->shard->bytes, bytes);
-    const int64_t held = bytes > 0 && s->budget_bytes ? kap_shard_count_bytes(s) : 0;
+    kap_counter_add(&s->bytes, bytes);
+    const int64_t held = bytes > 0 && s->budget_bytes ? kap_counter_get(&s->bytes) : 0;
     if (held - s->budget_bytes > s->budget_bytes)
         kap_node_fail(n, "the task holds %lld bytes, which is more than twice its memory budget of %lld",
                       (long long)held, (long long)s->budget_bytes);
@@ -393,7 +379,7 @@ void kap_node_charge(struct kap_node *n, int64_t bytes)
 
 bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g)
 {
-    const struct kap_shard *s = n->shard->first;
+    const struct kap_shard *s = n->shard;
     if (g->refs > 1 || !s->admit_group || s->admit_group(s->engine_task, g))
         return true;
     kap_node_note_dropped(n, 1, "its group is new, and the task has no memory for it");
@@ -402,13 +388,13 @@ bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g)
 
 int64_t kap_node_find_refused_write(const struct kap_node *n, int64_t until_ns)
 {
-    const struct kap_shard *s = n->shard->first;
+    const struct kap_shard *s = n->shard;
     return s->find_refused_write ? s->find_refused_write(s->engine_task, until_ns) : 0;
 }
 
 int64_t kap_node_find_input_lag(const struct kap_node *n, int64_t until_ns)
 {
-    const struct kap_shard *s = n->shard->first;
+    const struct kap_shard *s = n->shard;
     return s->find_input_lag ? s->find_input_lag(s->engine_task, until_ns) : 0;
 }
 

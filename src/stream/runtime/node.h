@@ -190,11 +190,6 @@ struct kap_node_run {
     void (*route_key)(struct kap_node *n, void *state, struct kap_route_key *ret);
     enum kap_wanted (*route)(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group);
 
-    /* True: what comes out for a group depends on what came in for that group and nothing else; no service is called but
-     * the clock, no timer set, no group looked for or made; the state that is kept is that of groups. Such a node may be
-     * there several times, for different groups, on different workers (stream/runtime/lanes.h). NULL: no. */
-    bool (*per_group)(struct kap_node *n, const void *state);
-
     /* The functions that run a node whose options need more than these, so that others pay nothing for them. What is asked of the
      * graph alone still comes from this table. NULL: always these. */
     const struct kap_node_run *(*variant)(const struct kap_graph_node *node);
@@ -255,7 +250,6 @@ bool kap_node_recovers(const struct kap_node *n); /* it is, or another replica m
  * between the same points as they would have. */
 bool kap_node_gets_input_since(const struct kap_node *n, int64_t time_ns);
 const struct kap_services *kap_node_services(const struct kap_node *n);
-void *kap_node_first_state(const struct kap_node *n); /* its state in the first lane, which outlives the others */
 struct kap_groups *kap_node_groups(const struct kap_node *n);
 int64_t kap_node_now(const struct kap_node *n); /* wall clock, ns */
 /* The time of the cluster's entry or timer that this thread processes, which is equal on all replicas. 0: there is none. */
@@ -287,7 +281,7 @@ void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const st
 /* State of a group at this node; made when missing. Who changes the state of another group than that of the message
  * asks for it here each time: a snapshot that is being taken wants to see it before. */
 void *kap_node_group_state(struct kap_node *n, struct kap_group *g);
-/* The group's state at a node whose batch `n` is processing; a batch never leaves its lane. NULL: there is none. */
+/* The group's state at a node whose batch `n` is processing. NULL: there is none. */
 const void *kap_node_find_state_above(const struct kap_node *n, const struct kap_graph_node *above,
                                       const struct kap_group *g);
 /* All groups with state here, in order of first appearance: uint32_t i = 0; while (kap_node_next_group(...)). */
@@ -335,7 +329,7 @@ void kap_node_wake(struct kap_node *n);
 bool kap_node_alone(const struct kap_node *n);
 
 /* For a group that the node has just got from kap_groups_get(). False: it is new, and the task has no memory for it. Its message is
- * then counted, and must be dropped. Not for nodes that are `per_group`. */
+ * then counted, and must be dropped. */
 bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g);
 /* The latest time up to `until_ns` at which writes to a database of the task were refused for overload; 0: none is known. */
 int64_t kap_node_find_refused_write(const struct kap_node *n, int64_t until_ns);

@@ -5,7 +5,7 @@
 #include "base/activity.h"
 #include "base/data/line.h"
 #include "base/mem.h"
-#include "stream/runtime/lanes.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/timing.h"
 
@@ -17,10 +17,8 @@ enum { STOPS_MAX = 2 };
 /* Points on their way, and all that is made of them. */
 struct way {
     struct kap_shard *shard;
-    struct kap_lanes *lanes; /* where the points' groups are in several lanes; NULL: all are in the shard */
-    bool taped;              /* what leaves the lane is kept */
     const struct kap_line_batch *batch;
-    const struct kap_lane_entry *entries;
+    const struct kap_rows_entry *entries;
     struct kap_point entering; /* that something is done for alone */
     struct kap_line_room room_of_entering;
     struct kap_row_points points;
@@ -28,7 +26,6 @@ struct way {
     const struct kap_tags *tags[KAP_ROWS_MAX];
     struct kap_group *groups[KAP_ROWS_MAX];
     const union kap_cell *cells[KAP_ROWS_MAX];
-    uint8_t lane[KAP_ROWS_MAX]; /* by place among those that entered */
     struct kap_rows_field own[KAP_ROWS_FIELDS];
     const union kap_cell *loaded[KAP_ROWS_FIELDS];
     struct kap_rows_room room;
@@ -47,12 +44,7 @@ static struct way *way_of(const struct kap_rows *r)
 
 static bool failed(const struct way *w)
 {
-    if (!w->lanes)
-        return atomic_load_explicit(&w->shard->failed, memory_order_relaxed);
-    for (unsigned i = 0; i < w->lanes->most; i++)
-        if (kap_lane_failed(w->lanes->v[i]))
-            return true;
-    return false;
+    return kap_shard_has_failed(w->shard);
 }
 
 bool kap_rows_failed(const struct kap_rows *r)
@@ -62,22 +54,18 @@ bool kap_rows_failed(const struct kap_rows *r)
 
 /* --- point by point --- */
 
-static const struct kap_lane_entry *entry_of(const struct kap_rows *r, uint32_t k)
+static const struct kap_rows_entry *entry_of(const struct kap_rows *r, uint32_t k)
 {
     return &way_of(r)->entries[r->points->entered[r->at[k]]];
 }
 
-struct kap_node *kap_rows_turn(struct kap_node *n, const struct kap_rows *r, uint32_t k)
+void kap_rows_turn(const struct kap_rows *r, uint32_t k)
 {
     struct way *w = way_of(r);
-    const struct kap_lane_entry *x = entry_of(r, k);
+    const struct kap_rows_entry *x = entry_of(r, k);
     kap_line_batch_point(w->batch, x->point, &w->room_of_entering, &w->entering);
     w->entering.group = x->group;
-    struct kap_node *own = w->lanes ? kap_lane_node(w->lanes->v[x->lane], n->gn->index) : n;
-    own->shard->entering = w->shard->entering = &w->entering;
-    if (w->taped)
-        kap_lane_turn(w->shard, x->turn);
-    return own;
+    w->shard->entering = &w->entering;
 }
 
 static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, uint32_t k)
@@ -85,7 +73,8 @@ static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, u
     struct kap_field fields[KAP_ROWS_FIELDS];
     struct kap_point p;
     kap_rows_point(r, r->at[k], fields, &p);
-    kap_node_deliver(kap_rows_turn(to, r, k), &p, in);
+    kap_rows_turn(r, k);
+    kap_node_deliver(to, &p, in);
 }
 
 /* --- several at once --- */
@@ -116,23 +105,14 @@ static inline bool find_state(struct states in, const struct kap_group *g, void 
 /* States of the points' groups, up to the first that the node has none for yet. */
 static uint32_t find_states(struct kap_node *n, const struct kap_rows *r, void **gs)
 {
-    const struct way *w = way_of(r);
     struct kap_group *const *const groups = r->points->groups;
-    const uint8_t *const at = r->at, *const entered = r->points->entered;
+    const uint8_t *const at = r->at;
     const uint32_t all = r->n;
     uint32_t k = 0;
     if (!n->grouped)
         return all;
-    if (!w->lanes) {
-        const struct states in = states_of(n);
-        while (k < all && find_state(in, groups[at[k]], &gs[k]))
-            k++;
-        return k;
-    }
-    struct states own[KAP_LANES_MAX];
-    for (unsigned i = 0; i < w->lanes->most; i++)
-        own[i] = states_of(kap_lane_node(w->lanes->v[i], n->gn->index));
-    while (k < all && find_state(own[w->lane[entered[at[k]]]], groups[at[k]], &gs[k]))
+    const struct states in = states_of(n);
+    while (k < all && find_state(in, groups[at[k]], &gs[k]))
         k++;
     return k;
 }
@@ -172,14 +152,15 @@ void kap_emit_rows(struct kap_node *n, const struct kap_rows *r)
     const bool watched = n->capture || n->watch;
     if (n->nout == 1 && !watched) {
         kap_counter_add(&n->out[0].count, r->n);
-        deliver(kap_lane_exit(n->out[0].to), n->out[0].in, *r);
+        deliver(n->out[0].to, n->out[0].in, *r);
         return;
     }
     struct kap_field fields[KAP_ROWS_FIELDS];
     struct kap_point p;
     for (uint32_t k = 0; (n->nout || watched) && k < r->n && !kap_rows_failed(r); k++) {
         kap_rows_point(r, r->at[k], fields, &p);
-        kap_emit_point(kap_rows_turn(n, r, k), &p);
+        kap_rows_turn(r, k);
+        kap_emit_point(n, &p);
     }
 }
 
@@ -202,8 +183,7 @@ static void let_go(struct kap_windows *w)
         .room = w->rows->points->room,
     };
     const struct kap_rows rows = { &points, places, w->n, 1, &field };
-    const size_t below = w->node->gn->children[0]->index;
-    kap_emit_rows(&way_of(w->rows)->shard->nodes[below], &rows);
+    kap_emit_rows(w->node->out[0].to, &rows);
     w->n = 0;
 }
 
@@ -222,13 +202,14 @@ static bool value_of(struct kap_node *n, const struct kap_batch_begin *b, const 
     return done;
 }
 
-void kap_windows_emit(struct kap_windows *w, struct kap_node *n, const struct kap_batch_begin *b,
-                      const struct kap_ring *ring, struct kap_field_buf *scratch)
+void kap_windows_emit(struct kap_windows *w, const struct kap_batch_begin *b, const struct kap_ring *ring,
+                      struct kap_field_buf *scratch)
 {
+    struct kap_node *n = w->node;
     struct kap_ring_value v;
     if (n->nout != 1 || n->capture || n->watch || !value_of(n, b, ring, &v)) {
         let_go(w);
-        (void)kap_rows_turn(w->node, w->rows, w->k); /* it was that of others in between */
+        kap_rows_turn(w->rows, w->k); /* it was that of others in between */
         kap_emit_ring(n, b, ring, scratch);
         return;
     }
@@ -249,7 +230,7 @@ void kap_windows_emit(struct kap_windows *w, struct kap_node *n, const struct ka
 
 void kap_windows_settle(struct kap_windows *w)
 {
-    if (w->node->shard->first->budget_bytes)
+    if (w->node->shard->budget_bytes)
         let_go(w);
 }
 
@@ -294,7 +275,7 @@ static bool same_keys(const struct kap_tags *a, const struct kap_tags *b)
 
 /* Fills the columns with the points from the first on that fit to it. `may_differ` is a constant: they may have other
  * measurements or tag keys. */
-static inline __attribute__((always_inline)) uint32_t fill_columns(struct way *w, const struct kap_lane_entry *v,
+static inline __attribute__((always_inline)) uint32_t fill_columns(struct way *w, const struct kap_rows_entry *v,
                                                                    uint32_t n, bool may_differ)
 {
     const struct kap_line_point *points = w->batch->points;
@@ -302,7 +283,7 @@ static inline __attribute__((always_inline)) uint32_t fill_columns(struct way *w
     const struct kap_line_shape *shape = points[v->point].shape;
     const struct kap_series *first = points[v->point].series;
     const struct kap_graph_node *node = v->node;
-    const unsigned decided = v->decided;
+    const bool decided = v->decided;
     uint32_t i = 0;
     for (; i < n; i++) {
         const struct kap_line_point *p = &points[v[i].point];
@@ -319,7 +300,7 @@ static inline __attribute__((always_inline)) uint32_t fill_columns(struct way *w
 }
 
 /* Those from the first on that can stand in columns together. */
-static uint32_t gather(struct way *w, const struct kap_lane_entry *v, size_t n)
+static uint32_t gather(struct way *w, const struct kap_rows_entry *v, size_t n)
 {
     const struct kap_line_point *first = &w->batch->points[v->point];
     const struct kap_line_shape *shape = first->shape;
@@ -329,8 +310,6 @@ static uint32_t gather(struct way *w, const struct kap_lane_entry *v, size_t n)
         return 0;
     const uint32_t i = shape->family && !family->has_varied_keys ? fill_columns(w, v, most, false)
                                                                  : fill_columns(w, v, most, true);
-    for (uint32_t k = 0; w->lanes && k < i; k++)
-        w->lane[k] = v[k].lane;
     w->entries = v;
     w->points = (struct kap_row_points){
         .n = i,
@@ -364,16 +343,10 @@ static void work_off_rows(struct way *w, struct kap_node *entry, const struct ka
     kap_counter_add(&s->moves, n);
     kap_counter_add(&entry->collected, n);
     kap_timing_begin(s, n);
-    s->in_rows = true;
     deliver(entry, 0, (struct kap_rows){ &w->points, places, n, nfields, w->own });
-    s->in_rows = false;
     kap_timing_end(s, n);
     s->entering = NULL;
     kap_arena_reset(s->scratch);
-    for (unsigned i = 1; w->lanes && i < w->lanes->most; i++) {
-        w->lanes->v[i]->entering = NULL;
-        kap_arena_reset(w->lanes->v[i]->scratch);
-    }
 }
 
 /* From the second node on there are functions for it. Traces, and alerts that take samples, need single points; a
@@ -381,45 +354,27 @@ static void work_off_rows(struct way *w, struct kap_node *entry, const struct ka
 static bool takes_rows(const struct kap_shard *s, const struct kap_node *entry)
 {
     return !s->trace && !s->follows && !s->saving && entry->run->rows && entry->nout == 1 && !entry->capture &&
-           !entry->watch && kap_lane_exit(entry->out[0].to)->run->rows;
+           !entry->watch && entry->out[0].to->run->rows;
 }
 
-/* False: the task has failed. */
-static bool work_off_one(struct kap_shard *s, bool taped, const struct kap_line_batch *b,
-                         const struct kap_lane_entry *x)
+static void work_off_one(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_rows_entry *x)
 {
-    struct kap_shard *lane = taped ? s : kap_lane_of(s, x->group);
     struct kap_line_room room;
     struct kap_point p;
     kap_line_batch_point(b, x->point, &room, &p);
     p.group = x->group;
     p.decided = x->decided;
-    if (taped)
-        kap_lane_turn(lane, x->turn);
-    kap_shard_point(lane, &lane->nodes[x->node->index], &p);
-    return !kap_lane_failed(lane);
-}
-
-/* Opens them if there are groups for them now. */
-static struct kap_lanes *lanes_of(struct kap_shard *s, const struct kap_lane_entry *v, size_t n)
-{
-    if (!s->lanes)
-        return NULL;
-    for (size_t i = 0; i < n && atomic_load_explicit(&s->lanes->n, memory_order_relaxed) == 1; i++)
-        (void)kap_lane_of(s, v[i].group);
-    return atomic_load_explicit(&s->lanes->n, memory_order_relaxed) > 1 ? s->lanes : NULL;
+    kap_shard_point(s, &s->nodes[x->node->index], &p);
 }
 
 /* Its stack frame has 18 pages, and each call touches them all. */
 static __attribute__((noinline)) void work_off_many(struct kap_shard *s, const struct kap_line_batch *b,
-                                                    const struct kap_lane_entry *v, size_t n)
+                                                    const struct kap_rows_entry *v, size_t n)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     struct way w;
     w.shard = s;
     w.batch = b;
-    w.taped = kap_lane_taped(s);
-    w.lanes = w.taped ? NULL : lanes_of(s, v, n);
     while (n && !failed(&w)) {
         struct kap_node *entry = &s->nodes[v->node->index];
         uint32_t some = takes_rows(s, entry) ? gather(&w, v, n) : 0;
@@ -427,7 +382,7 @@ static __attribute__((noinline)) void work_off_many(struct kap_shard *s, const s
             work_off_rows(&w, entry, b->points[v->point].shape);
         } else {
             some = 1;
-            (void)work_off_one(s, w.taped, b, v);
+            work_off_one(s, b, v);
         }
         v += some;
         n -= some;
@@ -435,12 +390,14 @@ static __attribute__((noinline)) void work_off_many(struct kap_shard *s, const s
     }
 }
 
-void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_lane_entry *v, size_t n)
+void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_rows_entry *v, size_t n)
 {
-    if (n >= KAP_ROWS_LEAST || kap_lane_taped(s)) {
+    if (n >= KAP_ROWS_LEAST) {
         work_off_many(s, b, v, n);
         return;
     }
-    for (size_t i = 0; i < n && work_off_one(s, false, b, &v[i]); i++)
+    for (size_t i = 0; i < n && !kap_shard_has_failed(s); i++) {
+        work_off_one(s, b, &v[i]);
         kap_progress_made();
+    }
 }

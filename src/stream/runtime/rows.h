@@ -11,21 +11,26 @@
 #include "lang/lambda/lambda.h"
 #include "stream/runtime/node.h"
 
-struct kap_lane_entry; /* stream/runtime/lanes.h */
 struct kap_line_batch;
 struct kap_shard;
 
 enum { KAP_ROWS_LEAST = 4 }; /* fewer are not worth it */
 
+struct kap_rows_entry { /* a point on its way into a task */
+    struct kap_group *group;
+    const struct kap_graph_node *node; /* that it enters at */
+    uint32_t point;                    /* its index in the batch */
+    bool decided;                      /* see kap_point.decided */
+};
+
 /* Works off points of a batch, in order, until the task fails. */
-void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_lane_entry *v, size_t n);
+void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_rows_entry *v, size_t n);
 
 /* --- for nodes, in rows() --- */
 
 void kap_emit_rows(struct kap_node *n, const struct kap_rows *r);
-/* Before something is done for the k-th point alone that others see: memory is charged, a batch emitted. The node to do it with:
- * that which has the state of the point's group. */
-struct kap_node *kap_rows_turn(struct kap_node *n, const struct kap_rows *r, uint32_t k);
+/* Before something is done for the k-th point alone that others see: memory is charged, a batch emitted. */
+void kap_rows_turn(const struct kap_rows *r, uint32_t k);
 /* the task has ended; the points behind the present one did not happen */
 bool kap_rows_failed(const struct kap_rows *r);
 /* Windows that rows() emits for single points. If the node below makes one point of each, they are passed on
@@ -52,9 +57,9 @@ static inline void kap_windows_begin(struct kap_windows *w, struct kap_node *n, 
     w->type = KAP_MISSING;
     w->name = w->key = NULL;
 }
-/* As kap_emit_ring(); n is what kap_rows_turn() has said. */
-void kap_windows_emit(struct kap_windows *w, struct kap_node *n, const struct kap_batch_begin *b,
-                      const struct kap_ring *ring, struct kap_field_buf *scratch);
+/* As kap_emit_ring(), for the node of the windows. */
+void kap_windows_emit(struct kap_windows *w, const struct kap_batch_begin *b, const struct kap_ring *ring,
+                      struct kap_field_buf *scratch);
 /* Before memory is charged, which may end the task: what came before has to have happened then. */
 void kap_windows_settle(struct kap_windows *w);
 void kap_windows_end(struct kap_windows *w);

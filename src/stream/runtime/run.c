@@ -1,4 +1,4 @@
-#include "stream/runtime/lanes.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/plan.h"
 #include "stream/runtime/trace.h"
 
@@ -58,7 +58,6 @@ static void init_node(struct kap_shard *s, struct kap_node *n, const struct kap_
 static struct kap_shard *make(struct kap_graph *g, struct kap_str task, const struct kap_services *services)
 {
     struct kap_shard *s = KAP_NEW(struct kap_shard);
-    s->first = s;
     s->graph = kap_graph_ref(g);
     s->task = kap_strn(kap_strndup(task.p, task.n), task.n);
     s->services = services;
@@ -70,20 +69,19 @@ static struct kap_shard *make(struct kap_graph *g, struct kap_str task, const st
     return s;
 }
 
-/* `only`: NULL: all nodes. On failure the shard is freed. */
-static enum kap_status open_nodes(struct kap_shard *s, const bool *only, struct kap_shard **ret, struct kap_error *err)
+/* On failure the shard is freed. */
+static enum kap_status open_nodes(struct kap_shard *s, struct kap_shard **ret, struct kap_error *err)
 {
     for (size_t i = 0; i < s->n; i++)
-        if (!only || only[i])
-            init_node(s, &s->nodes[i], s->graph->nodes[i]);
+        init_node(s, &s->nodes[i], s->graph->nodes[i]);
     for (size_t i = 0; i < s->n; i++) {
         struct kap_node *n = &s->nodes[i];
-        const enum kap_status st = n->run && n->run->open ? n->run->open(n, n->state, err) : KAP_OK;
+        const enum kap_status st = n->run->open ? n->run->open(n, n->state, err) : KAP_OK;
         if (st != KAP_OK) {
             kap_shard_free(s);
             return st;
         }
-        n->opened = n->run != NULL;
+        n->opened = true;
     }
     kap_arena_free(s->scratch); /* with what opening took; there may be thousands of tasks that nothing comes for */
     s->scratch = kap_arena_new_for(0);
@@ -101,17 +99,7 @@ enum kap_status kap_shard_new(struct kap_graph *g, struct kap_str task, const st
     kap_plan_make(g);
     struct kap_shard *s = make(g, task, services);
     s->groups = kap_groups_new();
-    return open_nodes(s, NULL, ret, err);
-}
-
-enum kap_status kap_shard_new_lane(struct kap_shard *first, const bool *per_group, struct kap_shard **ret,
-                                   struct kap_error *err)
-{
-    struct kap_shard *s = make(first->graph, first->task, first->services);
-    s->first = first;
-    s->groups = first->groups;
-    s->run = first->run;
-    return open_nodes(s, per_group, ret, err);
+    return open_nodes(s, ret, err);
 }
 
 static void close_groups(struct kap_node *n)
@@ -146,8 +134,6 @@ void kap_shard_free(struct kap_shard *s)
 {
     if (!s)
         return;
-    kap_lanes_free(s->lanes);
-    s->lanes = NULL;
     kap_shard_save_end(s);
     if (s->trace)
         kap_trace_ended(s->trace);
@@ -160,8 +146,7 @@ void kap_shard_free(struct kap_shard *s)
     kap_heap_done(&s->timers);
     kap_free(s->nodes);
     kap_arena_free(s->scratch);
-    if (s->first == s)
-        kap_groups_free(s->groups);
+    kap_groups_free(s->groups);
     kap_free(s->failure);
     kap_graph_unref(s->graph);
     kap_mutex_destroy(&s->outside);
@@ -178,42 +163,27 @@ struct kap_node *kap_shard_node(struct kap_shard *s, const char *name)
 }
 
 /* A node has collected what its parents' edges carried, or what entered at it. */
-static void add_collected(const struct kap_shard *lane, int64_t *ret)
+static void add_collected(const struct kap_shard *s, int64_t *ret)
 {
-    for (size_t i = 0; i < lane->n; i++) {
-        const struct kap_node *n = &lane->nodes[i];
+    for (size_t i = 0; i < s->n; i++) {
+        const struct kap_node *n = &s->nodes[i];
         ret[i] += kap_counter_get(&n->collected);
         for (size_t k = 0; k < n->nout; k++)
             ret[n->gn->children[k]->index] += kap_counter_get(&n->out[k].count);
     }
 }
 
-static void add_lane(const struct kap_node *n, int64_t points, struct kap_node_stats *ret)
-{
-    const int64_t avg_ns = kap_counter_get(&n->avg_exec_ns);
-    if (ret->collected + points > 0)
-        ret->avg_exec_time_ns += (int64_t)((double)(avg_ns - ret->avg_exec_time_ns) * (double)points /
-                                           (double)(ret->collected + points));
-    ret->collected += points;
-    ret->errors += kap_counter_get(&n->errors);
-    ret->working_cardinality += kap_counter_get(&n->cardinality);
-    ret->bytes += kap_counter_get(&n->bytes);
-    ret->cpu_ns += kap_counter_get(&n->cpu_ns);
-    for (size_t i = 0; i < n->ncounters; i++)
-        ret->counters[i] += kap_counter_get(&n->counters[i]);
-    for (size_t i = 0; i < n->nout; i++) {
-        const int64_t processed = kap_counter_get(&n->out[i].count);
-        ret->edges[i].processed += processed;
-        ret->emitted += processed;
-    }
-}
-
 /* Its counters and edges stand at the ends that are given, which move on. */
-static void begin_stats(const struct kap_node *n, int64_t **counters, struct kap_edge_stats **edges,
-                        struct kap_node_stats *ret)
+static void read_stats(const struct kap_node *n, int64_t collected, int64_t **counters, struct kap_edge_stats **edges,
+                       struct kap_node_stats *ret)
 {
     *ret = (struct kap_node_stats){
         .node = n->gn,
+        .collected = collected,
+        .errors = kap_counter_get(&n->errors),
+        .working_cardinality = kap_counter_get(&n->cardinality),
+        .bytes = kap_counter_get(&n->bytes),
+        .cpu_ns = kap_counter_get(&n->cpu_ns),
         .avg_exec_time_ns = kap_counter_get(&n->avg_exec_ns),
         .answers = kap_counter_get(&n->answers),
         .counter_names = n->run->counters,
@@ -222,8 +192,13 @@ static void begin_stats(const struct kap_node *n, int64_t **counters, struct kap
         .nedges = n->nout,
         .edges = *edges,
     };
-    for (size_t i = 0; i < n->nout; i++)
+    for (size_t i = 0; i < n->ncounters; i++)
+        ret->counters[i] = kap_counter_get(&n->counters[i]);
+    for (size_t i = 0; i < n->nout; i++) {
         ret->edges[i].to = n->gn->children[i];
+        ret->edges[i].processed = kap_counter_get(&n->out[i].count);
+        ret->emitted += ret->edges[i].processed;
+    }
     *counters += n->ncounters;
     *edges += n->nout;
 }
@@ -241,16 +216,9 @@ void kap_shard_stats(const struct kap_shard *s, struct kap_task_stats *ret)
     struct kap_edge_stats *edges = (struct kap_edge_stats *)(nodes + s->n);
     int64_t *collected = (int64_t *)(edges + nedges), *counters = collected + s->n;
     *ret = (struct kap_task_stats){ .n = s->n, .nodes = nodes, .silent_groups = kap_counter_get(&s->silent_groups) };
-    for (size_t i = 0; i < s->n; i++)
-        begin_stats(&s->nodes[i], &counters, &edges, &nodes[i]);
-    const struct kap_shard *lane;
-    for (unsigned k = 0; (lane = kap_lane(s, k)); k++) {
-        memset(collected, 0, s->n * sizeof *collected);
-        add_collected(lane, collected);
-        for (size_t i = 0; i < s->n; i++)
-            add_lane(&lane->nodes[i], collected[i], &ret->nodes[i]);
-    }
+    add_collected(s, collected);
     for (size_t i = 0; i < s->n; i++) {
+        read_stats(&s->nodes[i], collected[i], &counters, &edges, &nodes[i]);
         ret->bytes += ret->nodes[i].bytes;
         ret->cpu_ns += ret->nodes[i].cpu_ns;
     }

@@ -66,8 +66,6 @@ struct kap_node_reason {
     char *text; /* the latest one that was looked at; owned */
 };
 
-struct kap_lanes;  /* lanes.h */
-struct kap_tape;   /* lanes.c */
 struct kap_watch;  /* watch.c */
 struct kap_trace;  /* trace.h */
 struct kap_saving; /* snapshot.c */
@@ -105,16 +103,15 @@ struct kap_node {
 
 struct kap_shard {
     kap_counter moves;                /* messages that entered and timers that fired */
-    uint32_t turns;                   /* moves, and points that came over from other lanes */
+    uint32_t turns;                   /* messages that entered; see timing.h */
     uint32_t timed_turns, next_timed; /* see timing.h */
     bool timing;
-    bool in_rows; /* several points are on their way: stream/runtime/rows.h */
     bool follows; /* a node wants to know the steps of messages */
     bool watched; /* the present message is timed, followed or recovered */
     enum kap_recovery_phase recovery;
     bool is_overtaken;       /* in a recovery: a later point of the present one's series has an earlier time */
-    bool overlaps;           /* see kap_held.overlaps; of the first */
-    struct {                 /* in a recovery; of the first */
+    bool overlaps;           /* see kap_held.overlaps */
+    struct {                 /* in a recovery */
         int64_t position_ns; /* of the present point */
         bool is_entry_time;  /* that is the time of its entry too; else the time may be earlier */
         bool has_gap;        /* its results may differ from those before the crash, as it lacks points */
@@ -125,13 +122,10 @@ struct kap_shard {
     int64_t doubt_until_ns;    /* during an answer: up to this time of the data, answers may lack series */
     bool wants_checkpoint;     /* The present answer has changed a state that must survive a crash. */
     unsigned answers;          /* of a batch task: those that it has had only a part of so far */
-    _Atomic bool has_replicas; /* see kap_node_has_replicas(); of the first */
-    bool continues_replica;    /* see kap_node_continues_replica(); of the first */
+    _Atomic bool has_replicas; /* see kap_node_has_replicas() */
+    bool continues_replica;    /* see kap_node_continues_replica() */
     bool silent;               /* errors are counted, and not logged */
     const struct kap_step *steps;             /* of the present message, while it is watched */
-    struct kap_shard *first;                  /* the task's own shard: this one, or the one that this is a lane of */
-    struct kap_lanes *lanes;                  /* of the first; NULL: the task has no others */
-    struct kap_tape *tape;                    /* what leaves a lane; NULL: there is but one */
     struct kap_trace *trace;                  /* a sample of the messages is followed; NULL: none is */
     struct kap_saving *saving;                /* a snapshot is being taken, part by part; NULL: none is */
     uint32_t saves;                           /* that were begun */
@@ -141,7 +135,7 @@ struct kap_shard {
     int64_t child_ns;                         /* what the children of the node that is being timed took */
     int64_t turn_began_ns, turn_began_cpu_ns; /* while timing */
     kap_counter bytes;                        /* charged to these nodes */
-    int64_t budget_bytes;                     /* see kap_engine_limits.task_bytes (0: none); of the first */
+    int64_t budget_bytes;                     /* see kap_engine_limits.task_bytes (0: none) */
     struct kap_arena *scratch;
     struct kap_groups *groups;
     const struct kap_services *services;
@@ -156,7 +150,7 @@ struct kap_shard {
     void *timers_ctx;
     /* Points that came for the stream node, where an index keeps them from it; NULL: they pass it. */
     int64_t (*entered)(void *ctx);
-    /* See the functions of these names in node.h. Of the first; NULL: no engine runs the shard. */
+    /* See the functions of these names in node.h. NULL: no engine runs the shard. */
     bool (*admit_group)(void *ctx, const struct kap_group *g);
     int64_t (*find_refused_write)(void *ctx, int64_t until_ns);
     int64_t (*find_input_lag)(void *ctx, int64_t until_ns);
@@ -176,17 +170,17 @@ struct kap_shard {
 /* Makes the nodes of a graph and opens them, parents first. On failure nothing is left open. */
 enum kap_status kap_shard_new(struct kap_graph *g, struct kap_str task, const struct kap_services *services,
                               struct kap_shard **ret, struct kap_error *err);
-/* A shard with those nodes only for which `per_group` is set, by index, and the groups of `first`, which must outlive it. */
-enum kap_status kap_shard_new_lane(struct kap_shard *first, const bool *per_group, struct kap_shard **ret,
-                                   struct kap_error *err);
 int64_t kap_pin_time(int64_t time_ns);                /* see kap_pinned_time(); returns the value before */
 void kap_pin_entry(int64_t time_ns, bool is_brought); /* the same, for points: see kap_points_are_brought() */
-void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, bool is_overtaken); /* and its lanes */
+void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, bool is_overtaken);
 /* Closes all groups and nodes, children first. NULL is fine. */
 void kap_shard_free(struct kap_shard *s);
 struct kap_node *kap_shard_node(struct kap_shard *s, const char *name); /* NULL: none of that name */
 
-int64_t kap_shard_count_bytes(const struct kap_shard *s); /* that are charged to it and its lanes */
+static inline bool kap_shard_has_failed(const struct kap_shard *s)
+{
+    return atomic_load_explicit(&s->failed, memory_order_relaxed);
+}
 
 /* The group at that place in the order; NULL: a hole. */
 static inline struct kap_group_state *kap_node_at(const struct kap_node *n, uint32_t place)
@@ -200,11 +194,8 @@ void kap_node_forget_group(struct kap_node *n, struct kap_group *g);
 
 /* One message enters; the scratch arena is reset when it has been worked off. */
 void kap_shard_point(struct kap_shard *s, struct kap_node *to, const struct kap_point *p);
-/* A point comes over an edge from another lane; and from a node of the same shard. */
-void kap_shard_relay(struct kap_shard *s, struct kap_node *to, const struct kap_point *p, int in);
-void kap_shard_relay_progress(struct kap_shard *s, struct kap_node *to, const struct kap_progress *p, int in);
+/* A point comes over an edge. */
 void kap_node_deliver(struct kap_node *to, const struct kap_point *p, int in);
-void kap_node_deliver_progress(struct kap_node *to, const struct kap_progress *p, int in);
 void kap_shard_batch(struct kap_shard *s, struct kap_node *to, const struct kap_batch *b);
 /* A batch without a group: it gets that of its tags, and of its name when it asks for it. */
 void kap_shard_block(struct kap_shard *s, struct kap_node *to, const struct kap_block *b);

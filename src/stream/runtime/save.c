@@ -2,7 +2,7 @@
  * processes input between the steps. A group is copied before it changes, so the result is the state at one moment.
  * The queues of union and join.on are copied in one step. bench-checkpoint measures the steps, and
  * checkpoint_pause_max_ns in /debug/vars shows the longest one. */
-#include "stream/runtime/lanes.h"
+#include "stream/runtime/run.h"
 
 #include "base/mem.h"
 #include "base/data/binary.h"
@@ -83,7 +83,7 @@ struct kap_saving {
     struct kap_buf *full; /* pieces that were not handed out yet: first .. n - 1 */
     size_t first, n, cap;
     struct kap_buf out; /* the one that is being written */
-    /* What nodes have as a whole goes first, if anything comes at all; of the first lane. */
+    /* What nodes have as a whole goes first, if anything comes at all. */
     struct kap_buf nodes;
     bool nodes_keep; /* there is state in it */
     struct kap_buf blob;
@@ -148,11 +148,8 @@ static void save_nodes(struct kap_shard *s)
 void kap_shard_save_begin(struct kap_shard *s)
 {
     kap_shard_save_end(s);
-    struct kap_shard *lane;
-    for (unsigned i = 0; (lane = kap_lane(s, i)); i++) {
-        lane->saves++;
-        lane->saving = KAP_NEW(struct kap_saving);
-    }
+    s->saves++;
+    s->saving = KAP_NEW(struct kap_saving);
     save_nodes(s);
 }
 
@@ -176,11 +173,11 @@ static enum step save_next(struct kap_shard *s)
     return STEP_SAVED;
 }
 
-static void hand_out(struct kap_saving *first, struct kap_buf *piece, struct kap_buf *out)
+static void hand_out(struct kap_saving *sv, struct kap_buf *piece, struct kap_buf *out)
 {
-    if (piece->n || first->nodes_keep) {
-        kap_buf_add(out, kap_buf_str(&first->nodes));
-        kap_buf_reset(&first->nodes);
+    if (piece->n || sv->nodes_keep) {
+        kap_buf_add(out, kap_buf_str(&sv->nodes));
+        kap_buf_reset(&sv->nodes);
     }
     if (out->n == 0) { /* no copy */
         const struct kap_buf taken = *piece;
@@ -191,8 +188,7 @@ static void hand_out(struct kap_saving *first, struct kap_buf *piece, struct kap
     }
 }
 
-/* True: that was all of this lane. */
-static bool save_part(struct kap_shard *s, int64_t budget_ns, struct kap_buf *out)
+bool kap_shard_save_part(struct kap_shard *s, int64_t budget_ns, struct kap_buf *out)
 {
     struct kap_saving *sv = s->saving;
     const int64_t start_ns = clock_ns();
@@ -203,31 +199,18 @@ static bool save_part(struct kap_shard *s, int64_t budget_ns, struct kap_buf *ou
             break;
     }
     if (sv->n == 0) {
-        hand_out(s->first->saving, &sv->out, out);
+        hand_out(sv, &sv->out, out);
         kap_buf_reset(&sv->out);
         return step == STEP_END;
     }
-    hand_out(s->first->saving, &sv->full[sv->first], out);
+    hand_out(sv, &sv->full[sv->first], out);
     kap_buf_done(&sv->full[sv->first++]);
     if (sv->first == sv->n)
         sv->first = sv->n = 0;
     return false;
 }
 
-bool kap_shard_save_part(struct kap_shard *s, int64_t budget_ns, struct kap_buf *out)
-{
-    const int64_t end_ns = budget_ns < INT64_MAX ? clock_ns() + budget_ns : INT64_MAX;
-    struct kap_shard *lane;
-    for (unsigned i = 0; (lane = kap_lane(s, i)); i++) {
-        if (!lane->saving) /* opened meanwhile */
-            continue;
-        if (!save_part(lane, KAP_MAX(end_ns - clock_ns(), 0), out))
-            return false;
-    }
-    return true;
-}
-
-static void end_saving(struct kap_shard *s)
+void kap_shard_save_end(struct kap_shard *s)
 {
     if (!s->saving)
         return;
@@ -239,13 +222,6 @@ static void end_saving(struct kap_shard *s)
     kap_buf_done(&s->saving->blob);
     kap_free(s->saving);
     s->saving = NULL;
-}
-
-void kap_shard_save_end(struct kap_shard *s)
-{
-    struct kap_shard *lane;
-    for (unsigned i = 0; (lane = kap_lane(s, i)); i++)
-        end_saving(lane);
 }
 
 bool kap_shard_save_ready(struct kap_shard *s)
@@ -280,7 +256,6 @@ static enum kap_status cut_short(struct kap_error *err)
 static enum kap_status load_group(struct kap_shard *s, struct kap_node *n, struct kap_reader *d, struct kap_error *err)
 {
     struct kap_group *g = get_group(s, d);
-    n = kap_lane_node(kap_lane_of(s, g), n->gn->index);
     const enum kap_status st = n->run->load(n, n->state, kap_node_group_state(n, g), g, get_str(d), err);
     kap_group_unref(s->groups, g);
     return st;

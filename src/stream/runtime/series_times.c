@@ -1,10 +1,10 @@
-/* The tables behind maxAge(). */
+/* The table behind maxAge(). */
 #include "stream/runtime/series_times.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/problems.h"
-#include "stream/runtime/lanes.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
@@ -13,7 +13,7 @@
  * no new series: none of their points is old then. */
 #define SILENT_NS (24 * KAP_HOUR)
 #define SWEEP_NS KAP_HOUR
-enum { SERIES_MIN = 512, SERIES_MAX = 1 << 18, FIRST_SLOTS = 8 };
+enum { SERIES_MIN = 512, SERIES_MAX = 1 << 21, FIRST_SLOTS = 8 };
 
 struct entry {
     uint64_t key;
@@ -32,9 +32,7 @@ struct table {
 
 struct kap_series_times {
     int64_t age_ns;
-    struct table lanes[KAP_LANES_MAX];
-    struct table
-        restored; /* A snapshot does not know the lanes. Its series move to their lane with their next point. */
+    struct table table;
 };
 
 /* --- tables --- */
@@ -72,13 +70,6 @@ static size_t count_bytes(uint32_t slots)
     return slots / 2 * sizeof(struct entry) + (size_t)2 * slots * sizeof(uint32_t);
 }
 
-static void clear(struct kap_node *n, struct table *t)
-{
-    kap_node_charge(n, -(int64_t)count_bytes(t->slots));
-    kap_free(t->v);
-    *t = (struct table){ 0 };
-}
-
 static struct entry *append_entry(struct table *t, struct entry e)
 {
     *slot_of(t, e.key) = t->n + 1;
@@ -95,8 +86,8 @@ static void rebuild(struct kap_node *n, struct table *t, uint32_t slots, int64_t
     for (uint32_t i = 0; i < t->n; i++)
         if (t->v[i].newest_ns >= from_ns)
             (void)append_entry(&next, t->v[i]);
-    clear(n, t);
-    kap_node_charge(n, (int64_t)count_bytes(slots));
+    kap_node_charge(n, (int64_t)count_bytes(slots) - (int64_t)count_bytes(t->slots));
+    kap_free(t->v);
     *t = next;
 }
 
@@ -110,8 +101,8 @@ static struct entry *add(struct kap_node *n, struct table *t, struct entry e)
 /* A tag with ever new values also fills the tables of tasks that do not group by it. They must leave the memory to the groups. */
 static bool may_grow(const struct kap_node *n, const struct table *t)
 {
-    const int64_t budget_bytes = n->shard->first->budget_bytes;
-    if (budget_bytes && kap_shard_count_bytes(n->shard->first) + (int64_t)count_bytes(t->slots) > budget_bytes / 2)
+    const int64_t budget_bytes = n->shard->budget_bytes;
+    if (budget_bytes && kap_counter_get(&n->shard->bytes) + (int64_t)count_bytes(t->slots) > budget_bytes / 2)
         return false;
     return t->n < SERIES_MAX && !kap_problem_is_open(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
 }
@@ -152,14 +143,13 @@ static inline bool is_far_behind(const struct kap_series_times *t, const struct 
 
 bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, const struct kap_point *p)
 {
-    struct table *own = &t->lanes[kap_lane_number(n->shard->first, p->group)];
+    struct table *own = &t->table;
     const uint64_t key = key_of(family_of(p->db, p->rp, p->name), p->tags);
     struct entry *e = find_in_group(own, p->group, key);
     if (!e) {
-        const struct entry *restored = find(&t->restored, key);
         if (!has_room(n, own))
             return false;
-        e = add(n, own, restored ? *restored : (struct entry){ key, p->time_ns });
+        e = add(n, own, (struct entry){ key, p->time_ns });
     }
     if (!is_far_behind(t, e, p->time_ns)) {
         e->newest_ns = KAP_MAX(e->newest_ns, p->time_ns);
@@ -171,15 +161,13 @@ bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, con
     return false;
 }
 
-uint32_t kap_series_times_note_rows(struct kap_series_times *t, struct kap_node *n, const struct kap_rows *r)
+uint32_t kap_series_times_note_rows(struct kap_series_times *t, const struct kap_rows *r)
 {
     const struct kap_row_points *p = r->points;
-    const struct kap_shard *first = n->shard->first;
     const uint64_t family = family_of(p->db, p->rp, p->name);
     for (uint32_t k = 0; k < r->n; k++) {
         const uint8_t at = r->at[k];
-        struct entry *e = find_in_group(&t->lanes[kap_lane_number(first, p->groups[at])], p->groups[at],
-                                        key_of(family, p->tags[at]));
+        struct entry *e = find_in_group(&t->table, p->groups[at], key_of(family, p->tags[at]));
         if (!e || is_far_behind(t, e, p->time_ns[at]))
             return k;
         e->newest_ns = KAP_MAX(e->newest_ns, p->time_ns[at]);
@@ -189,45 +177,16 @@ uint32_t kap_series_times_note_rows(struct kap_series_times *t, struct kap_node 
 
 /* --- snapshots --- */
 
-static bool is_in_a_lane(const struct kap_series_times *t, uint64_t key)
+void kap_series_times_save(const struct kap_series_times *t, struct kap_buf *out)
 {
-    for (size_t i = 0; i < KAP_LANES_MAX; i++)
-        if (find(&t->lanes[i], key))
-            return true;
-    return false;
-}
-
-static void drop_moved(struct kap_series_times *t, struct kap_node *n)
-{
-    struct table left = { 0 };
-    for (uint32_t i = 0; i < t->restored.n; i++)
-        if (!is_in_a_lane(t, t->restored.v[i].key))
-            (void)add(n, &left, t->restored.v[i]);
-    clear(n, &t->restored);
-    t->restored = left;
-}
-
-static void save_table(const struct table *t, struct kap_snap *w)
-{
-    for (uint32_t i = 0; i < t->n; i++) {
-        kap_snap_u64(w, t->v[i].key);
-        kap_snap_i64(w, t->v[i].newest_ns);
-    }
-}
-
-void kap_series_times_save(struct kap_series_times *t, struct kap_node *n, struct kap_buf *out)
-{
-    drop_moved(t, n);
-    uint64_t count = t->restored.n;
-    for (size_t i = 0; i < KAP_LANES_MAX; i++)
-        count += t->lanes[i].n;
-    if (count == 0)
+    if (t->table.n == 0)
         return;
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
-    kap_snap_u64(&w, count);
-    for (size_t i = 0; i < KAP_LANES_MAX; i++)
-        save_table(&t->lanes[i], &w);
-    save_table(&t->restored, &w);
+    kap_snap_u64(&w, t->table.n);
+    for (uint32_t i = 0; i < t->table.n; i++) {
+        kap_snap_u64(&w, t->table.v[i].key);
+        kap_snap_i64(&w, t->table.v[i].newest_ns);
+    }
 }
 
 enum kap_status kap_series_times_load(struct kap_series_times *t, struct kap_node *n, struct kap_str data,
@@ -238,11 +197,11 @@ enum kap_status kap_series_times_load(struct kap_series_times *t, struct kap_nod
     for (size_t left = kap_snap_get_count(&r); left && !r.bad; left--) {
         const uint64_t key = kap_snap_get_u64(&r) | 1;
         const int64_t newest_ns = kap_snap_get_i64(&r);
-        struct entry *known = find(&t->restored, key);
-        if (known) /* its group has been in two lanes */
+        struct entry *known = find(&t->table, key);
+        if (known) /* A snapshot of 0.4.0 or earlier may list a series twice. */
             known->newest_ns = KAP_MAX(known->newest_ns, newest_ns);
-        else if (t->restored.n < SERIES_MAX * KAP_LANES_MAX)
-            (void)add(n, &t->restored, (struct entry){ key, newest_ns });
+        else if (t->table.n < SERIES_MAX)
+            (void)add(n, &t->table, (struct entry){ key, newest_ns });
     }
     return kap_snap_end(&r, err);
 }
@@ -260,8 +219,6 @@ void kap_series_times_free(struct kap_series_times *t)
 {
     if (!t)
         return;
-    for (size_t i = 0; i < KAP_LANES_MAX; i++)
-        kap_free(t->lanes[i].v);
-    kap_free(t->restored.v);
+    kap_free(t->table.v);
     kap_free(t);
 }

@@ -1,7 +1,7 @@
 /* The time of the newest point of each series that a node has seen, to recognise points that are written again much later.
  *
- * A series is known by a hash, and takes 16 bytes. The series of each lane have a table of their own, so lanes need no lock.
- * Ownership: the node of the task's first lane owns the tables, and all lanes use them. Threads: the workers of the lanes. */
+ * A series is known by a hash, and takes 16 bytes.
+ * Ownership: the node owns its table. Threads: the shard's worker. */
 #ifndef KAP_STREAM_RUNTIME_SERIES_TIMES_H
 #define KAP_STREAM_RUNTIME_SERIES_TIMES_H
 
@@ -17,9 +17,9 @@ void kap_series_times_free(struct kap_series_times *t); /* NULL is fine */
 /* Notes the point. True: it is old. */
 bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, const struct kap_point *p);
 /* Notes the rows up to the first one that may be old, and returns their number. */
-uint32_t kap_series_times_note_rows(struct kap_series_times *t, struct kap_node *n, const struct kap_rows *r);
+uint32_t kap_series_times_note_rows(struct kap_series_times *t, const struct kap_rows *r);
 
-void kap_series_times_save(struct kap_series_times *t, struct kap_node *n, struct kap_buf *out);
+void kap_series_times_save(const struct kap_series_times *t, struct kap_buf *out);
 enum kap_status kap_series_times_load(struct kap_series_times *t, struct kap_node *n, struct kap_str data,
                                       struct kap_error *err);
 

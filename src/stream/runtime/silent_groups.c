@@ -1,7 +1,7 @@
 #include "stream/runtime/silent_groups.h"
 
 #include "base/mem.h"
-#include "stream/runtime/lanes.h"
+#include "stream/runtime/run.h"
 
 /* Fewer silent groups cost too little to report. A task whose groups return after long pauses does not grow. */
 enum { REPORTED_MIN = 1000, GROWTH_MIN = 100 };
@@ -34,10 +34,8 @@ static void age(struct kap_node *n, struct counter c, uint8_t *uses)
 static uint8_t *age_all(struct kap_shard *s, struct counter c)
 {
     uint8_t *uses = KAP_ARRAY(uint8_t, kap_groups_limit(s->groups) + 1);
-    struct kap_shard *lane;
-    for (unsigned k = 0; (lane = kap_lane(s, k)); k++)
-        for (size_t i = 0; i < s->n; i++)
-            age(&lane->nodes[i], c, uses);
+    for (size_t i = 0; i < s->n; i++)
+        age(&s->nodes[i], c, uses);
     return uses;
 }
 
@@ -52,10 +50,8 @@ static void delete_silent(struct kap_node *n, struct counter c, const uint8_t *u
 static void delete_all_silent(struct kap_shard *s, struct counter c, const uint8_t *uses)
 {
     const uint32_t limit = kap_groups_limit(s->groups);
-    struct kap_shard *lane;
-    for (size_t i = 0; i < s->n; i++) /* Parents come first, and a deletion does not leave its lane. */
-        for (unsigned k = 0; (lane = kap_lane(s, k)); k++)
-            delete_silent(&lane->nodes[i], c, uses, limit);
+    for (size_t i = 0; i < s->n; i++) /* Parents come first. */
+        delete_silent(&s->nodes[i], c, uses, limit);
 }
 
 static void count_silent(struct kap_shard *s, const uint8_t *uses, uint32_t limit)
@@ -100,9 +96,7 @@ static void spare_groups(struct kap_node *n, const struct kap_sym *tag, uint8_t 
 void kap_shard_sweep_groups(struct kap_shard *s, const struct kap_sym *tag)
 {
     KAP_AUTO_FREE uint8_t *uses = age_all(s, sweeping);
-    struct kap_shard *lane;
-    for (unsigned k = 0; (lane = kap_lane(s, k)); k++)
-        for (size_t i = 0; i < s->n; i++)
-            spare_groups(&lane->nodes[i], tag, uses);
+    for (size_t i = 0; i < s->n; i++)
+        spare_groups(&s->nodes[i], tag, uses);
     delete_all_silent(s, sweeping, uses);
 }

@@ -7,8 +7,8 @@
 
 #include "stream/runtime/node.h"
 
-/* Messages of one time at one node while one that entered is processed; KAP_LANES_MAX more for each that has ever entered. */
-enum { KAP_SURGE_MAX = 250000 };
+/* Messages of one time at one node while one that entered is processed; KAP_SURGE_STEP more for each that has ever entered. */
+enum { KAP_SURGE_MAX = 250000, KAP_SURGE_STEP = 8 };
 
 struct kap_surge { /* in the state of such a node; zero at first */
     int64_t entered, time_ns, n;

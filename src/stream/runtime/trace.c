@@ -2,7 +2,7 @@
 
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "stream/runtime/lanes.h"
+#include "stream/runtime/run.h"
 #include "base/lock.h"
 
 #include <time.h>
@@ -11,7 +11,7 @@ enum { PER_SECOND = 20, SKIPPED_AT_ONCE = 64 };
 
 struct traced_node {
     struct kap_trace *trace;
-    struct kap_node *node;            /* in the lane of the present message */
+    struct kap_node *node;
     const struct kap_capture *before; /* put back when the message is worked off */
     struct kap_capture capture;
     bool given, emitted; /* by the present message */
@@ -174,7 +174,6 @@ void kap_trace_enter(struct kap_trace *t, const struct kap_node *at, const struc
     kap_json_array(&t->je);
     for (size_t i = 0; i < s->n; i++) {
         struct traced_node *tn = &t->nodes[i];
-        tn->node = kap_lane_node(at->shard, i);
         tn->given = tn->node == at;
         tn->emitted = false;
         tn->before = tn->node->capture;
@@ -245,13 +244,6 @@ void kap_trace_ended(struct kap_trace *t)
 
 /* --- beginning and end --- */
 
-static void set_trace(struct kap_shard *s, struct kap_trace *t)
-{
-    struct kap_shard *lane;
-    for (unsigned i = 0; (lane = kap_lane(s, i)); i++)
-        lane->trace = t;
-}
-
 struct kap_trace *kap_trace_new(const struct kap_trace_options *opt)
 {
     struct kap_trace *t = KAP_NEW(struct kap_trace);
@@ -278,15 +270,16 @@ void kap_trace_begin(struct kap_shard *s, struct kap_trace *t)
     t->nodes = KAP_ARRAY(struct traced_node, s->n);
     for (size_t i = 0; i < s->n; i++)
         t->nodes[i] = (struct traced_node){ .trace = t,
+                                            .node = &s->nodes[i],
                                             .capture = { .ctx = &t->nodes[i], .point = on_point, .begin = on_begin } };
     atomic_fetch_add(&t->refs, 1);
-    set_trace(s, t);
+    s->trace = t;
 }
 
 void kap_trace_finish(struct kap_shard *s, struct kap_trace *t)
 {
     if (s->trace != t)
         return;
-    set_trace(s, NULL);
+    s->trace = NULL;
     kap_trace_unref(t);
 }

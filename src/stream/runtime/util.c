@@ -393,8 +393,3 @@ char *kap_basic_auth(struct kap_str user, struct kap_str password)
     kap_base64(&header, kap_str(plain));
     return kap_buf_take(&header);
 }
-
-bool kap_node_is_per_group(struct kap_node *n, const void *state)
-{
-    return true;
-}

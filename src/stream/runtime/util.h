@@ -150,9 +150,6 @@ static inline bool kap_group_has_dim(const struct kap_group *g, const struct kap
     return kap_syms_has(g->dims->names, g->dims->n, name);
 }
 
-/* kap_node_run.per_group of nodes that always are. */
-bool kap_node_is_per_group(struct kap_node *n, const void *state);
-
 /* For nodes that keep nothing per group but are counted by group. */
 #define KAP_GROUPED_WITHOUT_STATE 1
 

@@ -108,9 +108,7 @@ static struct member *member_new(unsigned workers, int64_t wrong_ns)
     m->services = kap_services_none;
     m->services.ctx = m;
     m->services.clock = &m->clock;
-    const struct kap_engine_options options = {
-        .workers = workers, .clock = &m->clock, .services = &m->services, .spread_always = workers > 1
-    };
+    const struct kap_engine_options options = { .workers = workers, .clock = &m->clock, .services = &m->services };
     OK(kap_engine_new(&options, &m->engine, &err), &err);
     m->services.clock = kap_engine_clock(m->engine);
     kap_engine_begin_order(m->engine, ask, m);
@@ -187,7 +185,7 @@ static void expect_as(struct member *m, struct member *first)
 #define STATS FROM "|stats(1s)|gather()"
 
 /* The second member is two hours behind with its work, so by its own clock no point is ahead. */
-TEST(all_lanes_judge_wrong_clocks_by_the_time_of_the_entry)
+TEST(all_members_judge_wrong_clocks_by_the_time_of_the_entry)
 {
     static const char script[] = FROM ".groupBy('site')|window().period(3s).every(3s)|sum('v')|gather()";
     struct member *first = member_with(script, 1, 0), *m = member_with(script, 4, 0);
@@ -208,7 +206,7 @@ TEST(all_lanes_judge_wrong_clocks_by_the_time_of_the_entry)
     member_free(m);
 }
 
-TEST(explain_adds_the_dropped_and_late_points_of_all_lanes)
+TEST(explain_adds_the_dropped_and_late_points_of_all_groups)
 {
     struct member *m = member_with(
         FROM ".groupBy('site')|window().period(3s).every(3s)|where(lambda: \"v\" > 1)|sum('v')|gather()", 4, 0);

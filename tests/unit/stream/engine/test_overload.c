@@ -48,7 +48,7 @@ static void open_server(struct server *s, struct kap_engine_limits limits, bool 
     *s = (struct server){ .services = kap_services_none };
     s->services.ctx = s;
     s->services.alert_collect = count_event;
-    const struct kap_engine_options options = { 2, &clock, &s->services, limits, .spread_always = true };
+    const struct kap_engine_options options = { 2, &clock, &s->services, limits };
     assert_int_equal(kap_engine_new(&options, &s->engine, NULL), KAP_OK);
     s->services.clock = kap_engine_clock(s->engine);
     kap_engine_order_notices(s->engine, count_proposal);

@@ -2,7 +2,7 @@
 #include "test.h"
 #include "script.h"
 
-#include "stream/runtime/lanes.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/surge.h"
 
 /* `level` is there `n` times: '@' is the number of each, '#' that of the one before, in `last` the latest. */
@@ -97,7 +97,7 @@ TEST(what_becomes_too_much_ends_the_task)
         if (!kap_surge_goes_on(n, &s, 5))
             fail_msg("it ended after %d", i);
     script_write(rig, "m v=1 1\n"); /* another message: counted anew */
-    for (int i = 0; i < KAP_SURGE_MAX + KAP_LANES_MAX; i++)
+    for (int i = 0; i < KAP_SURGE_MAX + KAP_SURGE_STEP; i++)
         if (!kap_surge_goes_on(n, &s, 5))
             fail_msg("it ended after %d", i);
     assert_false(kap_surge_goes_on(n, &s, 5));

@@ -1,5 +1,5 @@
-/* A task on several workers (stream/runtime/lanes.h), and points that go through it several at a time (stream/runtime/rows.h): what comes out
- * is the same, in the same order, as one by one on a single worker. */
+/* Points go through a task several at a time (stream/engine/by_task.c, stream/runtime/rows.h). On any number of workers, the output
+ * and its order are the same as when they go one by one on a single worker. */
 #include "stream/nodes/script.h"
 
 #include "base/duration.h"
@@ -9,8 +9,7 @@
 
 enum { HOSTS = 60, LINES = 4000, TASKS_MAX = 18 };
 
-/* Below "s", which groups by host. The nodes that run in lanes, windows that must not leave them, ends of lanes of all
- * kinds, and grouping anew behind them. */
+/* Below "s", which groups by host. */
 static const char *const scripts[] = {
     "s|eval(lambda: \"v\" * 2.0 + 1.0).as('x').keep()|gather()",
     "s|where(lambda: \"v\" > 5.0)|gather()",
@@ -106,7 +105,6 @@ static const struct kap_node_type *all_nodes[100]; /* and gather() */
 
 struct setting {
     unsigned workers;
-    bool always; /* spread over workers, needed or not */
     size_t task_bytes;
     bool one_by_one;
 };
@@ -119,11 +117,9 @@ static struct kap_engine *make(struct setting how)
     services.clock = &kap_clock_system;
     struct kap_engine *e;
     struct kap_error err;
-    const struct kap_engine_options options = { .workers = how.workers,
-                                                .services = &services,
-                                                .spread_always = how.always,
-                                                .limits.task_bytes = how.task_bytes,
-                                                .one_by_one = how.one_by_one };
+    const struct kap_engine_options options = {
+        .workers = how.workers, .services = &services, .limits.task_bytes = how.task_bytes, .one_by_one = how.one_by_one
+    };
     if (kap_engine_new(&options, &e, &err) != KAP_OK)
         fail_msg("%s", err.msg);
     return e;
@@ -217,7 +213,7 @@ static void drop(char **v)
 
 /* --- tests --- */
 
-static const struct setting settings[] = { { 1 }, { 2, true }, { 4, true }, { 4 }, { 8, true } };
+static const struct setting settings[] = { { 1 }, { 2 }, { 4 }, { 8 } };
 
 static void run_all(struct setting how, char **ret)
 {
@@ -238,8 +234,7 @@ TEST(the_output_is_that_of_one_worker)
     for (size_t i = 0; i < KAP_COUNT(scripts); i++)
         assert_true(strlen(want[i]) > 1000);
     for (size_t k = 0; k < KAP_COUNT(settings); k++) {
-        KAP_AUTO_FREE char *how = kap_asprintf("%u workers%s", settings[k].workers,
-                                               settings[k].always ? ", always" : "");
+        KAP_AUTO_FREE char *how = kap_asprintf("%u workers", settings[k].workers);
         run_all(settings[k], got);
         compare(want, got, how);
     }
@@ -290,7 +285,7 @@ TEST(state_moves_between_numbers_of_workers)
     take_gathered(want);
     static const unsigned workers[] = { 4, 1, 3 };
     for (size_t part = 0; part < KAP_COUNT(workers); part++) {
-        e = make((struct setting){ workers[part], true });
+        e = make((struct setting){ workers[part] });
         for (size_t i = 0; i < KAP_COUNT(scripts); i++)
             start(e, i, scripts[i], kap_buf_str(&snapshots[i]));
         feed(e, LINES * (int)part / 3, LINES * (int)(part + 1) / 3);
@@ -384,7 +379,6 @@ TEST(a_failing_task_stops_at_the_same_point)
     drop(want);
 }
 
-/* Of all lanes together. */
 TEST(a_memory_budget_ends_the_task_alone)
 {
     for (size_t k = 0; k < KAP_COUNT(settings); k++) {
