@@ -11,8 +11,7 @@ info:
     with, and the server's own), and CORS headers for requests with an Origin that may read them; OPTIONS is
     answered with 200 everywhere, and with 403 for other origins. Requests that change something are refused with 403 when they come from a web
     page of another origin (docs/operation/security.md). While too many large bodies are under way the answer is 503. IDs are of letters, digits, '-', '.' and '_'. Patterns are those of the shell. A member of a
-    cluster answers for definitions of the whole cluster. During an upgrade, requests about open alerts may get 503, and new silences 409
-    (docs/operation/upgrade.md).
+    cluster answers for definitions of the whole cluster.
 
     Parameters of a query and members of a body that are not described are ignored, as in Kapacitor 1.5, except where a 400 is
     described for them.
@@ -1995,7 +1994,6 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Inhibition'}
         '400': {$ref: '#/components/responses/BadRequest'}
-        '409': {description: A member has an older release.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     delete:
@@ -2057,7 +2055,6 @@ paths:
                 oneOf:
                 - {$ref: '#/components/schemas/Silence'}
                 - {$ref: '#/components/schemas/SilencePreview'}
-        '409': {$ref: '#/components/responses/Conflict'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -2998,7 +2995,7 @@ paths:
     post:
       operationId: addAudit
       tags: [server]
-      summary: Add a record of a member of version 0.2.0. For members of the cluster only.
+      summary: Add a record. For members of the cluster only; they use /kapacitor/v1/cluster/records instead.
       requestBody:
         required: true
         content:

@@ -145,7 +145,6 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
     const struct kap_config_cluster *cluster = kap_config_section(d->config, "cluster");
     const struct kap_order_options order = { .self = d->identity.server_id,
                                              .loop = d->loop,
-                                             .cluster = d->cluster,
                                              .peers = d->peers,
                                              .alerts = d->alerts,
                                              .engine = d->engine,
@@ -298,21 +297,14 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
-static bool list_older_members(void *cluster, struct kap_buf *ret)
-{
-    return kap_cluster_list_older_members(cluster, KAP_RPC_PROTOCOL_MARKS, ret);
-}
-
 static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *err)
 {
     kap_daemon_begin(d, KAP_PART_HANDLERS);
     KAP_TRY(kap_topic_handlers_new(d->definitions, kap_alerts_topics(d->alerts), &d->handlers, err));
-    kap_topic_handlers_watch_upgrade(d->handlers, list_older_members, d->cluster);
     kap_daemon_begin(d, KAP_PART_SILENCES);
     KAP_TRY(kap_stored_silences_new(d->definitions, kap_alerts_silences(d->alerts), &d->silences, err));
     kap_alerts_store_silences(d->alerts, d->silences);
-    d->inhibitions = (struct kap_stored_inhibitions){ d->definitions, kap_alerts_topics(d->alerts), list_older_members,
-                                                      d->cluster };
+    d->inhibitions = (struct kap_stored_inhibitions){ d->definitions, kap_alerts_topics(d->alerts) };
     KAP_TRY(kap_stored_inhibitions_register(&d->inhibitions, err));
     const struct kap_config_auth *auth = kap_config_section(d->config, "auth");
     kap_daemon_begin(d, KAP_PART_USERS);

@@ -268,38 +268,6 @@ static bool reloads(void *ctx, struct kap_str id, int64_t run_ns)
     return has_others;
 }
 
-struct oldest_protocol {
-    struct kap_peers *peers;
-    unsigned version; /* 0: that of some member is not known */
-};
-
-static void find_oldest_protocol(void *arg)
-{
-    struct oldest_protocol *oldest = arg;
-    struct kap_peer others[KAP_MEMBERS_MAX];
-    for (size_t i = kap_peers_list(oldest->peers, others, KAP_COUNT(others)); i-- > 0;) {
-        const unsigned version = kap_peers_protocol(oldest->peers, others[i].id);
-        oldest->version = KAP_MIN(oldest->version, version);
-    }
-}
-
-/* A member of release 0.3.0 would make its own queries, at the ticks that are not shifted. */
-static bool can_spread(void *ctx)
-{
-    const struct kap_daemon *d = ctx;
-    struct oldest_protocol oldest = { d->peers, KAP_RPC_PROTOCOL_MAX };
-    return kap_loop_call(d->loop, find_oldest_protocol, &oldest) && oldest.version > KAP_RPC_PROTOCOL_ONE_LOG;
-}
-
-static enum kap_status check_upgraded(void *ctx, const char *node, struct kap_error *err)
-{
-    const struct kap_daemon *d = ctx;
-    KAP_AUTO_BUF struct kap_buf older = { 0 };
-    if (!kap_cluster_list_older_members(d->cluster, KAP_RPC_PROTOCOL_MARKS, &older))
-        return KAP_OK;
-    return kap_fail(err, KAP_EINVAL, "the older release at %s has no %s: upgrade all members first", older.p, node);
-}
-
 static enum kap_status source_start(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,
                                     const struct kap_task_begin *from, struct kap_error *err)
 {
@@ -354,8 +322,6 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->are_divided = are_divided;
     ret->changes = changes;
     ret->reloads = reloads;
-    ret->can_spread = can_spread;
-    ret->check_upgraded = check_upgraded;
     ret->placed_ctx = d;
     ret->source_start = source_start;
     ret->source_stop = source_stop;

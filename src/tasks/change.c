@@ -69,9 +69,7 @@ enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_defi
         kap_wrap(err, "invalid TICKscript");
         return KAP_EINVAL;
     }
-    enum kap_status st = kap_host_check_graph(access, graph, err);
-    if (st == KAP_OK && t->opt.check_upgraded && kap_graph_find_query_prom(graph))
-        st = t->opt.check_upgraded(t->opt.placed_ctx, kap_node_query_prom.name, err);
+    const enum kap_status st = kap_host_check_graph(access, graph, err);
     kap_graph_unref(graph);
     return st;
 }
@@ -149,7 +147,7 @@ static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def,
     def->created_ns = def->modified_ns = kap_clock_wall(t->opt.clock);
     if (def->enabled) {
         def->last_enabled_ns = def->created_ns;
-        kap_definition_begin_run(t, def, def->created_ns);
+        kap_definition_begin_run(def, def->created_ns);
     }
     return st;
 }
@@ -301,7 +299,7 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
         if (turned_on)
             def->last_enabled_ns = def->modified_ns;
         if (starts)
-            kap_definition_begin_run(t, def, def->modified_ns);
+            kap_definition_begin_run(def, def->modified_ns);
         st = put_update(t, old, def, err);
         if (st == KAP_OK && def->enabled && (reloads || tries_again))
             st = kap_tasks_reload(t, def, true, err);

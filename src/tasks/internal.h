@@ -150,7 +150,7 @@ struct kap_task_request {
 /* record.c */
 struct kap_definition *kap_definition_new(void);
 struct kap_definition *kap_definition_copy(const struct kap_definition *d);
-void kap_definition_begin_run(const struct kap_tasks *t, struct kap_definition *d, int64_t run_ns);
+void kap_definition_begin_run(struct kap_definition *d, int64_t run_ns);
 struct kap_definition *kap_definition_ref(struct kap_definition *d);
 void kap_definition_unref(struct kap_definition *d); /* NULL is fine */
 void kap_definition_set_dbrps(struct kap_definition *d, const struct kap_dbrp *v, size_t n);

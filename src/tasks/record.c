@@ -22,10 +22,10 @@ struct kap_definition *kap_definition_new(void)
     return new_definition(kap_arena_new());
 }
 
-void kap_definition_begin_run(const struct kap_tasks *t, struct kap_definition *d, int64_t run_ns)
+void kap_definition_begin_run(struct kap_definition *d, int64_t run_ns)
 {
     d->run_ns = run_ns;
-    d->is_spread = d->type == KAP_TASK_BATCH && (!t->opt.can_spread || t->opt.can_spread(t->opt.placed_ctx));
+    d->is_spread = d->type == KAP_TASK_BATCH;
 }
 
 struct kap_definition *kap_definition_ref(struct kap_definition *d)

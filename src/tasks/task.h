@@ -84,9 +84,6 @@ struct kap_tasks_options {
      * nodes take their levels from there. Unless `run_ns` is 0, also those of that run on other members; true: there are
      * other members. May be NULL. */
     bool (*reloads)(void *ctx, struct kap_str id, int64_t run_ns);
-    bool (*can_spread)(void *ctx); /* All members are known to shift the ticks of batch tasks. NULL: they are. */
-    /* Fails if a member is known to have a release without that node. May be NULL. */
-    enum kap_status (*check_upgraded)(void *ctx, const char *node, struct kap_error *err);
     void *placed_ctx; /* of the functions from `placed` on */
     /* Directory of the states of running tasks. They are saved by kap_tasks_stop(), before a reload, and every
      * interval (0: only then), and used at the next start. Borrowed. NULL: states are not kept. */

@@ -50,7 +50,7 @@ static enum kap_status reload_from(struct kap_tasks *t, const struct kap_definit
     kap_tick_script_free(script);
     def->reloading = def->enabled;
     if (def->enabled)
-        kap_definition_begin_run(t, def, kap_clock_wall(t->opt.clock));
+        kap_definition_begin_run(def, kap_clock_wall(t->opt.clock));
     enum kap_status st = kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), err);
     if (st == KAP_OK && def->enabled)
         st = kap_tasks_reload(t, def, false, err); /* A template may have thousands of tasks. */

@@ -4,11 +4,13 @@
 usage: test_membership.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import concurrent.futures
+import contextlib
 import pathlib
 import shutil
 import socket
 import struct
 import sys
+import threading
 import time
 import unittest
 import uuid
@@ -187,6 +189,31 @@ class Calls(unittest.TestCase):
             s.sendall(struct.pack('>IBBHQ', len(hello), 4, 1, 0, 0) + hello)
             self.assertIn(why.encode(), s.makefile('rb').read())
         wait_for('it is logged', lambda: why in member.log.read_text())
+
+    def test_a_member_of_release_3_is_refused_with_the_ways_to_upgrade(self):
+        member = self.start(('serverA',), lambda text: text.replace('[rpc]', '[rpc]\n  plain-text = true')).members[0]
+        identity = str(uuid.uuid4()).encode()
+        hello = b'\x0a\x24' + identity + b'\x12\x24' + identity + b'\x18\x02\x20\x05\x4a\x050.3.0'  # versions 2 to 5
+        old = self.enterContext(socket.create_server(('127.0.0.1', 0)))
+
+        def greet():
+            with contextlib.suppress(OSError):
+                while True:
+                    with old.accept()[0] as s:
+                        s.sendall(struct.pack('>IBBHQ', len(hello), 4, 1, 0, 0) + hello)
+                        s.makefile('rb').read()
+        threading.Thread(target=greet, daemon=True).start()
+        advice = 'upgrade member by member to 0.4.0 first, or all at once (stop all, upgrade, start)'
+        for _ in range(2):
+            code, text = member.client('kapacitor-ctl', 'member', 'add', f'127.0.0.1:{old.getsockname()[1]}', check=False)
+            self.assertNotEqual(code, 0)
+            self.assertIn('Kapacitor 0.3.0 supports 2 to 5', text)
+            self.assertIn(advice, text)
+
+        def list_notices():
+            return [line for line in member.log.read_text().splitlines() if advice in line and 'service=rpc' in line]
+        wait_for('it is logged', list_notices)
+        self.assertEqual(len(list_notices()), 1)
 
 
 class Adding(unittest.TestCase):

@@ -30,11 +30,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct kap_str bytes = kap_strn((const char *)data, size);
     struct kap_known *k = kap_known_read(bytes);
     if (k)
-        kap_known_write(k, kap_str_has_prefix(bytes, KAP_STR("known 2\n")) ? KAP_KNOWN_FORMAT : KAP_KNOWN_FORMAT_1,
-                        &again);
+        kap_known_write(k, &again);
     else
         k = kap_known_new(KAP_KNOWN_POINTS, 0);
-    assert(again.n <= size);
+    assert(again.n <= size || !kap_str_has_prefix(bytes, KAP_STR("known 2\n"))); /* Format 1 is written as format 2. */
+    struct kap_known *copy = again.n ? kap_known_read(kap_buf_str(&again)) : NULL;
+    assert(copy || again.n == 0);
+    if (copy)
+        kap_known_free(copy);
     use(k, bytes);
     kap_known_free(k);
     return 0;

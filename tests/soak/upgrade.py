@@ -5,28 +5,25 @@ usage: upgrade.py BUILD
 environment: OLD_BUILDS  a folder with builds of earlier versions, NAME/cmd/kapacitord; by default they are built in build/
 """
 import contextlib
-import datetime
 import http.client
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 import sys
 import threading
 import time
 import unittest
-import urllib.parse
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / 'tests/e2e'))
 from cluster import Cluster, Failed, Sink, duplicates, wait_for, wait_settled  # noqa: E402
-from test_once import INFLUXDB, CountingInfluxDB  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PROTOCOL_1 = 'a56c9abb'  # a commit of Kapacitor 0.1.0
 RELEASE_2 = '1e1b6e5e'  # 0.2.0
 RELEASE_3 = '8a8d5806'  # 0.3.0
+RELEASE_4 = '3ffa12b0'  # 0.4.0
 SUM = '''dbrp "d"."r"
 stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')'''
 SCRIPT = '''dbrp "d"."r"
@@ -120,7 +117,7 @@ class Upgrade(unittest.TestCase):
         alert = {'labels': {'alertname': 'Full', 'topic': 'paged'}, 'endsAt': '2100-01-01T00:00:00Z'}
         self.assertEqual(first.request('POST', '/api/v2/alerts', [alert])[0], 200)
         wait_for('two steps', lambda: people['ben'].all(), 30)
-        self.replace_members()
+        self.replace_all_at_once()
         last = self.cluster.members[-1]
         wait_for('the third step is next', lambda: last.get('/alerts/events/paged/Full')['escalation'][0]['step'] == 2)
         last.post('/alerts/escalate', {'alerts': [{'topic': 'paged', 'id': 'Full'}]})
@@ -129,8 +126,18 @@ class Upgrade(unittest.TestCase):
         wait_for('the end', lambda: all(sink.all()[-1].event['level'] == 'OK' for sink in people.values()))
         self.assertEqual([[d.event['level'] for d in sink.all()] for sink in people.values()], [['CRITICAL', 'OK']] * 3)
 
-    def replace_members(self, same_protocol=False):
-        """Data flow all the time. An upgraded member waits for the others, and says so."""
+    def replace_all_at_once(self):
+        for member in self.cluster.members:
+            self.assertEqual(member.stop(), 0)
+            member.build = BUILD
+        for member in self.cluster.members:
+            member.start()
+        for member in self.cluster.members:
+            self.wait_defined(member)
+            self.wait_healthy(member)
+
+    def replace_members(self):
+        """Data flow all the time."""
         members, done = self.cluster.members, threading.Event()
         lines = []
 
@@ -164,14 +171,7 @@ class Upgrade(unittest.TestCase):
             self.assertEqual(member.stop(), 0)
             member.build = BUILD
             member.start(wait=False)
-            if same_protocol:
-                self.wait_healthy(member)
-            elif member is not members[-1]:
-                wait_for('it says why it waits', lambda m=member: 'until that one is upgraded' in self.status(m)[1], 30)
-                self.assertEqual(member.request('GET', '/ready')[0], 503)
-                for path in ('/kapacitor/v1/alerts/events', '/kapacitor/v1/alerts/topics/t/events', '/api/v2/alerts'):
-                    self.assertEqual(member.request('GET', path)[0], 503)
-                self.assertIn('upgrade the others', member.request('POST', '/kapacitor/v1/alerts/take', {'by': 'ann', 'incident': 'i'})[1])
+            self.wait_healthy(member)
         self.wait_for_data()
         done.set()
         for thread in threads:
@@ -187,37 +187,8 @@ class Upgrade(unittest.TestCase):
         wait_for('alerts arrive', lambda: len(self.sink.all()) >= wanted, 60)
 
     def test_member_by_member(self):
-        self.begin(RELEASE_2)
+        self.begin(RELEASE_4)
         self.replace_members()
-
-    def test_member_by_member_from_release_3(self):
-        self.begin(RELEASE_3)
-        self.replace_members(same_protocol=True)
-
-    def test_ticks_are_spread_only_when_no_member_has_release_3(self):
-        influx = CountingInfluxDB()
-        self.addCleanup(influx.server.shutdown)
-        cluster = self.enterContext(Cluster(BUILD, ('new', 'old'), INFLUXDB % influx.url))
-        new, old = cluster.members
-        old.build = build_of(RELEASE_3)
-        cluster.start().join()
-
-        def find_phases(task):
-            """The microseconds of the ticks of a new task, which queries each second."""
-            def list_ticks():
-                return re.findall(rf"\.{task} .*time < '(.*?)'", urllib.parse.unquote_plus('\n'.join(influx.ranges)))
-            self.wait_healthy(new)
-            script = f"""dbrp "d"."r"\nbatch|query('SELECT value FROM d.r.{task}').period(1s).every(1s)"""
-            new.post('/tasks', {'id': task, 'script': script, 'status': 'enabled'})
-            wait_for('both run it', lambda: task in old.running(), 30)
-            wanted = len(list_ticks()) + 4
-            wait_for('four more queries', lambda: len(list_ticks()) >= wanted, 30)
-            return {datetime.datetime.fromisoformat(tick).microsecond for tick in list_ticks()}
-        self.assertEqual(len(find_phases('mixed')), 1)
-        self.assertEqual(old.stop(), 0)
-        old.build = BUILD
-        self.wait_healthy(old.start())
-        self.assertEqual([phase % 20000 for phase in find_phases('upgraded')], [0], 'one of the 50 steps')
 
     def set_level(self, member, id, level):
         """Writes a point, and waits for its notification."""
@@ -226,8 +197,8 @@ class Upgrade(unittest.TestCase):
         member.write(f'm,id={id} v={0 if level == "OK" else 20} {self.sent}', 'd', 'r', 's')
         wait_for(f'{id} is {level}', lambda: (id, level) in [(d.event['id'], d.event['level']) for d in self.sink.all()[before:]], 30)
 
-    def test_the_way_back_to_release_3(self):
-        self.begin(RELEASE_3)
+    def test_the_way_back_to_release_4(self):
+        self.begin(RELEASE_4)
         members = first, *_ = self.cluster.members
         self.set_level(first, 'ended', 'CRITICAL')
         self.set_level(first, 'open', 'CRITICAL')
@@ -238,16 +209,16 @@ class Upgrade(unittest.TestCase):
             member.build = BUILD
             self.wait_healthy(member.start())
             status, text = first.request('POST', '/kapacitor/v1/alerts/silences', {'filter': 'id=other event!=x', 'duration': '1h'})
-            self.assertEqual(status, 200 if member is members[-1] else 409, text)
+            self.assertEqual(status, 200, text)
             status, text = first.request('PUT', '/kapacitor/v1/alerts/inhibitions/i', {'source': ['a=1'], 'target': ['a=2']})
-            self.assertEqual(status, 200 if member is members[-1] else 409, text)
+            self.assertEqual(status, 200, text)
         self.set_level(first, 'ended', 'OK')
         self.set_level(first, 'begun', 'CRITICAL')
         for member in members:
             self.assertEqual(member.stop(), 0)
             shutil.rmtree(member.folder / 'data')
             (member.folder / 'data.old').rename(member.folder / 'data')
-            member.build = build_of(RELEASE_3)
+            member.build = build_of(RELEASE_4)
         self.sink.deliveries.clear()
         for member in self.cluster.start().members:
             self.wait_defined(member)
@@ -276,29 +247,39 @@ class Upgrade(unittest.TestCase):
             own.stop()
             shutil.rmtree(own.folder / 'data')
 
-    def test_protocol_1_is_stopped_as_a_whole(self):
-        self.begin(PROTOCOL_1)
+    def check_upgrade_all_at_once(self, commit):
+        self.begin(commit)
         self.send(30)
         wait_for('all arrive', lambda: len(self.sink.all()) >= 30)
-        for member in self.cluster.members:
-            self.assertEqual(member.stop(), 0)
-            member.build = BUILD
-        for member in self.cluster.members:
-            member.start()
-        for member in self.cluster.members:
-            self.wait_defined(member)
-            self.wait_healthy(member)
+        self.replace_all_at_once()
         self.send(30)
         self.wait_all()
 
-    def test_protocol_1_beside_this_one_is_named(self):
-        self.begin(PROTOCOL_1)
+    def test_all_at_once_from_protocol_1(self):
+        self.check_upgrade_all_at_once(PROTOCOL_1)
+
+    def test_all_at_once_from_release_2(self):
+        self.check_upgrade_all_at_once(RELEASE_2)
+
+    def test_all_at_once_from_release_3(self):
+        self.check_upgrade_all_at_once(RELEASE_3)
+
+    def check_refusal(self, commit, versions):
+        self.begin(commit)
         new = self.cluster.members[0]
         self.assertEqual(new.stop(), 0)
         new.build = BUILD
         new.start()
-        wait_for('the status names the versions', lambda: 'runs Kapacitor 0.1.0 with version 1 of the protocol' in self.status(new)[1], 30)
+        wait_for('the status names the versions', lambda: versions in self.status(new)[1], 30)
         self.assertNotIn('blocked', self.status(new)[1])
+        for text in (self.status(new)[1], new.log.read_text()):
+            self.assertIn('upgrade member by member to 0.4.0 first, or all at once', text)
+
+    def test_protocol_1_beside_this_one_is_named(self):
+        self.check_refusal(PROTOCOL_1, 'runs Kapacitor 0.1.0 with version 1 of the protocol')
+
+    def test_release_3_beside_this_one_is_named(self):
+        self.check_refusal(RELEASE_3, 'runs Kapacitor 0.3.0 with version 5 of the protocol')
 
 
 if __name__ == '__main__':

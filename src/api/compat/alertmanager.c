@@ -3,7 +3,6 @@
 #include "api/compat/alertmanager.h"
 
 #include "alerts/state/inhibitions.h"
-#include "api/v1/upgrade.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -314,7 +313,7 @@ static void list_alerts(const struct kap_api *api, struct kap_request *rq, bool 
 {
     struct query q;
     struct kap_json j;
-    if (kap_api_refuse_outdated_alerts(api, rq) || !read_query(api, rq, &q))
+    if (!read_query(api, rq, &q))
         return;
     struct listing l = { .q = &q, .j = &j, .grouped = grouped };
     kap_reply_json(rq, &j);

@@ -2,7 +2,6 @@
  * listed for a day. */
 #include "api/compat/alertmanager_silences.h"
 
-#include "api/v1/upgrade.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -178,8 +177,6 @@ static enum kap_status make(const struct kap_api *api, struct known *k, json_t *
     struct kap_silence s;
     KAP_TRY(kap_silence_make(given, k->now_ns, &s, err));
     enum kap_status st = check_times(&s, k->now_ns, err);
-    if (st == KAP_OK)
-        st = kap_api_check_silence_labels(api, &s, err);
     const bool begins_now = s.starts_ns < k->now_ns, changes = st == KAP_OK && k->json && may_change(k, &s);
     kap_silence_done(&s);
     KAP_TRY(st);

@@ -4,7 +4,6 @@
 
 #include "api/v1/problem_checks.h"
 #include "api/v1/proxy.h"
-#include "api/v1/upgrade.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/number.h"
@@ -122,8 +121,6 @@ static void list_other_alert(void *alerts, const struct kap_event *ev)
 
 void kap_prometheus_show_alerts(void *api, struct kap_request *rq)
 {
-    if (kap_api_refuse_outdated_alerts(api, rq))
-        return;
     struct alerts all = { .api = api, .listed = kap_map_new() };
     kap_prometheus_begin_reply(rq, &all.j);
     kap_json_object(&all.j);
@@ -303,7 +300,7 @@ static void write_task(void *rules, const struct kap_task_input *task)
 void kap_prometheus_show_rules(void *api, struct kap_request *rq)
 {
     const struct kap_str only = kap_request_query(rq, "task");
-    if (kap_api_refuse_outdated_alerts(api, rq) || (only.n && kap_proxy_for_task(api, rq, only)))
+    if (only.n && kap_proxy_for_task(api, rq, only))
         return;
     struct rules r = { api, only, kap_map_new(), kap_map_new() };
     struct kap_json j;

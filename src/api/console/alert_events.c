@@ -4,14 +4,11 @@
 
 #include "alerts/state/topics.h"
 #include "api/v1/segments.h"
-#include "api/v1/upgrade.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
 
 static void list_events(void *ctx, struct kap_request *rq)
 {
-    if (kap_api_refuse_outdated_alerts(ctx, rq))
-        return;
     struct kap_alert_query q = { .filter = kap_request_query(rq, "filter"),
                                  .state = kap_request_query(rq, "state"),
                                  .level = kap_request_query(rq, "level"),
@@ -61,8 +58,6 @@ static struct kap_listed_alert from_event(const struct kap_event *ev)
 
 static void show_event(void *ctx, struct kap_request *rq)
 {
-    if (kap_api_refuse_outdated_alerts(ctx, rq))
-        return;
     const struct kap_api *api = ctx;
     struct kap_str raw = kap_raw_tail(rq);
     const struct kap_str topic = kap_cut_segment(rq, &raw, NULL), id = kap_unescaped(rq, raw);

@@ -5,7 +5,6 @@
 #include "api/console/alert_incident.h"
 #include "api/v1/resource.h"
 
-#include "api/v1/upgrade.h"
 #include "base/actor.h"
 #include "cluster/alerts/alerts_api.h"
 #include "oncall/oncall.h"
@@ -158,8 +157,6 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
                                        .fold = fold };
     struct alert_selection s;
     struct kap_error err;
-    if (kap_api_refuse_outdated_alerts(t->api, t->rq))
-        return false;
     if (alert_select(t->api, fold.n ? &q : NULL, kap_request_arena(t->rq), &s, &err) != KAP_OK) {
         kap_reply_failure(t->rq, err.status, &err);
         return false;

@@ -3,7 +3,6 @@
 
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
-#include "api/v1/upgrade.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -124,8 +123,6 @@ static void show(struct kap_request *rq, const struct kap_api *api, const struct
 
 static void why(void *ctx, struct kap_request *rq)
 {
-    if (kap_api_refuse_outdated_alerts(ctx, rq))
-        return;
     const struct kap_api *api = ctx;
     struct kap_str raw = kap_raw_tail(rq);
     const struct kap_str topic = kap_cut_segment(rq, &raw, NULL), id = kap_unescaped(rq, raw);

@@ -6,7 +6,6 @@
 #include "alerts/state/topics.h"
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
-#include "api/v1/upgrade.h"
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/log.h"
@@ -197,7 +196,7 @@ static struct kap_str known_name(struct visit *v)
 static void show(void *ctx, struct kap_request *rq)
 {
     struct visit v = { .api = ctx, .rq = rq, .topics = json_array() };
-    if (!kap_api_refuse_outdated_alerts(ctx, rq) && open_link(&v)) {
+    if (open_link(&v)) {
         answer_page(&v.view, answer_action_of(kap_request_query(rq, "do")), known_name(&v), NULL, kap_request_out(rq));
         reply(&v, 200);
     }
@@ -344,7 +343,7 @@ static void answer(void *ctx, struct kap_request *rq)
     /* the second of two equal requests finds the first one's change */
     static kap_mutex lock = KAP_MUTEX("console/answers");
     struct visit v = { .api = ctx, .rq = rq, .topics = json_array() };
-    if (!kap_api_refuse_outdated_alerts(ctx, rq) && open_link(&v)) {
+    if (open_link(&v)) {
         kap_lock(&lock);
         (void)look(&v);
         act(&v, answer_action_of(kap_request_form(rq, "do")));

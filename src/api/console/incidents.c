@@ -6,7 +6,6 @@
 #include "api/console/incident_sent.h"
 #include "api/console/routes.h"
 
-#include "api/v1/upgrade.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -38,8 +37,6 @@ static bool read_last(struct kap_request *rq, int64_t usual_ns, int64_t *ret)
 
 static void list(void *ctx, struct kap_request *rq)
 {
-    if (kap_api_refuse_outdated_alerts(ctx, rq))
-        return;
     const struct kap_api *api = ctx;
     struct incident_view v;
     struct kap_json j;
@@ -137,8 +134,6 @@ static bool answer_one(const struct kap_api *api, struct kap_request *rq, struct
 
 static void show(void *ctx, struct kap_request *rq)
 {
-    if (kap_api_refuse_outdated_alerts(ctx, rq))
-        return;
     const struct kap_api *api = ctx;
     const struct kap_str id = kap_request_tail(rq);
     json_t *answer, *entry;

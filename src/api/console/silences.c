@@ -5,7 +5,6 @@
 #include "alerts/state/filter.h"
 #include "api/console/alert_select.h"
 #include "api/v1/resource.h"
-#include "api/v1/upgrade.h"
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
@@ -131,7 +130,7 @@ static enum kap_status make(const struct kap_api *api, json_t *json, struct kap_
 {
     const int64_t now_ns = kap_clock_wall(api->clock);
     KAP_TRY(kap_silence_make(json, now_ns, ret, err));
-    if (check_range(ret, json, now_ns, err) != KAP_OK || kap_api_check_silence_labels(api, ret, err) != KAP_OK) {
+    if (check_range(ret, json, now_ns, err) != KAP_OK) {
         kap_silence_done(ret);
         return err->status;
     }

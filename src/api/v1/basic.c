@@ -18,11 +18,11 @@ bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf
 {
     const enum kap_cluster_standing standing = kap_cluster_standing(api->cluster, NULL);
     if (standing == KAP_CLUSTER_WORKS && !*api->is_setting_up)
-        return api->order && kap_order_waits(api->order, for_data, why);
+        return !for_data && api->order && kap_order_waits(api->order, why);
     const bool is_passing = standing == KAP_CLUSTER_WORKS || standing == KAP_CLUSTER_JOINS;
     /* Tasks that run here already get their data meanwhile. */
     if (for_data && is_passing && kap_engine_count(api->engine) > 0)
-        return api->order && kap_order_waits(api->order, true, why);
+        return false;
     if (kap_cluster_standing(api->cluster, why) == KAP_CLUSTER_WORKS)
         kap_buf_adds(why, "this server applies its configuration");
     return true;

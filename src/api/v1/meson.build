@@ -39,7 +39,6 @@ sources += files(
     'tasks.c',
     'tokens.c',
     'topics.c',
-    'upgrade.c',
     'users.c',
     'validation.c',
     'vars.c',

@@ -145,22 +145,6 @@ static void merge_problem(const struct merged *all, json_t *problem, const char 
     json_array_append_new(json_object_get(json_object_get(all->problems, key), "members"), json_string(member));
 }
 
-/* Members of release 0.3.0 have only sentences, and none for their handlers. */
-static void merge_unnamed(const struct merged *all, const json_t *list, enum kap_problem_severity severity,
-                          const char *member)
-{
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *v = json_array_get(list, i);
-        json_t *text = json_is_string(v) ? json_incref(v)
-                                         : json_sprintf("handler %s of topic %s has taken no alerts since %s",
-                                                        kap_json_get_cstr(v, "handler"), kap_json_get_cstr(v, "topic"),
-                                                        kap_json_get_cstr(v, "since"));
-        json_t *problem = json_pack("{s:s, s:o}", "severity", severities[severity], "text", text);
-        merge_problem(all, problem, member);
-        json_decref(problem);
-    }
-}
-
 static void merge_member(const struct merged *all, const char *id, const json_t *answer)
 {
     const char *member = json_object_get(all->addresses, id) ? kap_json_get_cstr(all->addresses, id) : id;
@@ -170,11 +154,6 @@ static void merge_member(const struct merged *all, const char *id, const json_t 
     for (size_t i = 0; i < json_array_size(handlers); i++)
         json_object_set_new(json_array_get(handlers, i), "member", json_string(member));
     json_array_extend(all->handlers, handlers);
-    if (list)
-        return;
-    merge_unnamed(all, json_object_get(answer, "problems"), KAP_SEVERITY_ERROR, member);
-    merge_unnamed(all, handlers, KAP_SEVERITY_CRITICAL, member);
-    merge_unnamed(all, json_object_get(answer, "warnings"), KAP_SEVERITY_WARNING, member);
 }
 
 static bool is_about_member(const json_t *problem)

@@ -5,7 +5,6 @@
 #include "api/v1/access.h"
 #include "api/v1/patch.h"
 #include "api/v1/segments.h"
-#include "api/v1/upgrade.h"
 #include "api/v1/validation.h"
 #include "base/mem.h"
 #include "cluster/alerts/alerts_api.h"
@@ -64,8 +63,6 @@ static const char *self_link(struct kap_request *rq)
 
 static void list_topics(void *ctx, struct kap_request *rq)
 {
-    if (kap_api_refuse_outdated_alerts(ctx, rq))
-        return;
     const struct kap_api *api = ctx;
     struct kap_json j;
     struct kap_error err;
@@ -110,8 +107,6 @@ static void show(void *ctx, struct kap_request *rq)
     struct kap_json j;
     struct kap_error err = { 0 };
     bool brief;
-    if (t.what != HANDLERS && t.what != ONE_HANDLER && kap_api_refuse_outdated_alerts(ctx, rq))
-        return;
     if (!kap_query_word(rq, "details", "true", "false", &brief))
         return;
     if (hides_options)

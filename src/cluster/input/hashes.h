@@ -12,7 +12,7 @@ struct kap_arrival {
     uint32_t stream; /* a hash of its series and the names of its fields */
 };
 
-/* Members of protocol 5 and their stored points have the former hash, in which changes of two fields may cancel. */
+/* Points that release 0.3.0 has stored have the former hash, in which changes of two fields may cancel. */
 enum kap_hash_version { KAP_HASH_CURRENT, KAP_HASH_FORMER, KAP_HASH_VERSIONS };
 
 /* One for each point. Only `hash` depends on the version. */

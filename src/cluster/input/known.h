@@ -67,7 +67,7 @@ size_t kap_known_bytes(const struct kap_known *k);
 
 enum kap_known_format { KAP_KNOWN_FORMAT_1 = 1 /* of protocol 5; it has no counts */, KAP_KNOWN_FORMAT = 2 };
 
-void kap_known_write(const struct kap_known *k, enum kap_known_format format, struct kap_buf *out);
+void kap_known_write(const struct kap_known *k, struct kap_buf *out);
 struct kap_known *kap_known_read(struct kap_str bytes); /* of either format; NULL: it is damaged */
 
 #endif

@@ -8,34 +8,27 @@
 
 #define MAGIC KAP_STR("known 2\n")
 
-static const uint64_t no_intervals[3] = { 0, 0, UINT64_MAX };
+enum { FORMAT_1_INTERVAL_BYTES = 24 }; /* In format 1, these bytes follow each stream. They are skipped. */
 
-void kap_known_write(const struct kap_known *k, enum kap_known_format format, struct kap_buf *out)
+void kap_known_write(const struct kap_known *k, struct kap_buf *out)
 {
     struct head head = k->is;
     head.npieces = k->npieces;
     head.nstreams = k->streams.n;
     head.streams_cap = k->streams.cap;
-    if (format == KAP_KNOWN_FORMAT) {
-        kap_buf_add(out, MAGIC);
-        kap_buf_addn(out, &k->versions, sizeof k->versions);
-    } else { /* The reader recognises no point by the current hash. */
-        head.since_ns = KAP_MAX(head.since_ns, k->versions.current_ns);
-    }
+    kap_buf_add(out, MAGIC);
+    kap_buf_addn(out, &k->versions, sizeof k->versions);
     kap_buf_addn(out, &head, sizeof head);
     for (size_t i = 0; i < k->npieces; i++)
         kap_buf_addn(out, k->pieces[i], offsetof(struct records, hash) + k->pieces[i]->n * sizeof(uint64_t));
-    for (size_t i = 0; i < k->npieces && format == KAP_KNOWN_FORMAT; i++) {
+    for (size_t i = 0; i < k->npieces; i++) {
         const uint64_t n = k->pieces[i]->nnotes;
         kap_buf_addn(out, &n, sizeof n);
         if (n)
             kap_buf_addn(out, k->pieces[i]->notes, n * sizeof(struct note));
     }
-    for (size_t i = 0; i < k->streams.n; i++) {
+    for (size_t i = 0; i < k->streams.n; i++)
         kap_buf_addn(out, &k->streams.v[i], sizeof *k->streams.v);
-        if (format == KAP_KNOWN_FORMAT_1)
-            kap_buf_addn(out, no_intervals, sizeof no_intervals);
-    }
 }
 
 static bool take(struct kap_str *from, void *to, size_t n)
@@ -94,7 +87,7 @@ static bool read_format_1(struct kap_known *k, struct kap_str bytes)
         return false;
     k->versions.end[KAP_HASH_FORMER] = k->is.next;
     k->is.forgotten_ns = INT64_MIN;
-    return read_pieces(k, &bytes) && read_streams(k, bytes, sizeof(struct kap_stream) + sizeof no_intervals);
+    return read_pieces(k, &bytes) && read_streams(k, bytes, sizeof(struct kap_stream) + FORMAT_1_INTERVAL_BYTES);
 }
 
 static bool read_format_2(struct kap_known *k, struct kap_str bytes)

@@ -170,10 +170,8 @@ static void use_theirs(struct kap_order *o)
     struct order_merge *m = &o->merge;
     if (m->nformer == ORDER_MERGES)
         order_drop_former(m);
-    /* The journal of an older release lacks points that its tasks have had, so these would seem unknown and count twice. */
-    const int64_t apart_ns = KAP_MAX(m->apart_ns, o->paused_at_ns);
     m->exchange = (struct kap_known_exchange){ .from = o->known, .to = m->theirs };
-    order_read_log(o, KAP_MAX(apart_ns, kap_known_since(m->theirs)), INT64_MAX, propose_unknown, o);
+    order_read_log(o, KAP_MAX(m->apart_ns, kap_known_since(m->theirs)), INT64_MAX, propose_unknown, o);
     end_exchange(m);
     order_sent_all_again(o);
     kap_lock(&o->known_lock);

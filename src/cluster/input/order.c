@@ -1,13 +1,11 @@
 #include "cluster/input/order_impl.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 
 #include "base/thread.h"
 #include "base/timeouts.h"
 #include "cluster/once/standby.h"
 #include "inputs/log/log.h"
-#include "net/rpc/rpc.h"
 
 #include <stdio.h>
 
@@ -127,24 +125,10 @@ static void set_members(struct kap_order *o, const struct kap_peer *peers, size_
     o->views = UINT64_MAX;
 }
 
-/* The member that stops last has the newest state. So the others wait for it, as after any stop of all members. */
-static void await_older(struct kap_order *o, bool some_run)
-{
-    if (atomic_exchange(&o->awaits_older, some_run) == some_run)
-        return;
-    if (some_run)
-        o->paused_at_ns = kap_delivery_position(o->delivery);
-    kap_log(KAP_LOG_WARN, "cluster",
-            some_run ? "this member takes no input and sends no alerts while a member of an older release runs"
-                     : "no member of an older release runs any more");
-    kap_delivery_pause(o->delivery, some_run ? INT64_MAX : kap_clock_mono(o->opts.clock) + KAP_START_ABSENT_NS);
-}
-
 void kap_order_members(struct kap_order *o, const struct kap_member_life *members, size_t n)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     size_t npeers = 0;
-    bool has_older = false, omits_trailers = false;
     for (size_t i = 0; i < n && npeers < KAP_COUNT(peers); i++) {
         if (kap_str_is(members[i].id, o->opts.self))
             continue;
@@ -153,41 +137,15 @@ void kap_order_members(struct kap_order *o, const struct kap_member_life *member
         p->linked = members[i].linked;
     }
     set_members(o, peers, npeers, kap_engine_position(o->opts.engine) - ORDER_SPREAD_NS);
-    for (size_t i = 0; i < npeers; i++) {
-        const unsigned protocol = peers[i].linked ? kap_peers_protocol(o->opts.peers, peers[i].id) : 0;
-        omits_trailers |= protocol && protocol < KAP_RPC_PROTOCOL_MARKS;
-        kap_lock(&o->lock);
-        has_older |= o->members[i].is_older = protocol && protocol < KAP_RPC_PROTOCOL_ONE_LOG;
-        kap_unlock(&o->lock);
-    }
-    order_omit_trailers(o, omits_trailers);
-    await_older(o, has_older);
-}
-
-/* When the last one of them begins to stop, writes wait here, as InfluxDB does not repeat those of a subscription. */
-static bool older_take_writes(struct kap_order *o)
-{
-    const struct kap_placement staying = kap_cluster_placement(o->opts.cluster);
-    struct order_member m;
-    for (size_t i = 0; i < staying.n; i++) {
-        (void)order_find_member(o, kap_str(staying.members[i]), &m);
-        if (m.is_older)
-            return true;
-    }
-    return false;
 }
 
 /* Once it is ready, the others know it. So the next member that is restarted first hands it the states of the tasks. */
-bool kap_order_waits(struct kap_order *o, bool for_data, struct kap_buf *why)
+bool kap_order_waits(struct kap_order *o, struct kap_buf *why)
 {
-    const char *reason = o->awaits_older && (!for_data || older_take_writes(o))
-                             ? "this member waits until no member of an older release runs: upgrade the others"
-                         : !for_data && o->has_members && o->merged == 0
-                             ? "this member has just started, and looks for the others"
-                             : NULL;
-    if (reason)
-        kap_buf_adds(why, reason);
-    return reason != NULL;
+    if (!o->has_members || o->merged != 0)
+        return false;
+    kap_buf_adds(why, "this member has just started, and looks for the others");
+    return true;
 }
 
 /* ---- the replicated log, on the loop ---- */

@@ -15,7 +15,6 @@ struct kap_order;
 struct kap_order_options {
     const char *self; /* the member's ID */
     struct kap_loop *loop;
-    struct kap_cluster *cluster;
     struct kap_peers *peers;
     struct kap_alerts *alerts; /* has the replicated log */
     struct kap_engine *engine;
@@ -45,8 +44,8 @@ void kap_order_members(struct kap_order *o, const struct kap_member_life *member
 
 /* The rest may be called on any thread. */
 struct kap_handover_feed kap_order_feed(struct kap_order *o);
-/* Appends why this member is not ready, or with `for_data` why it takes no writes. False: it does not wait. */
-bool kap_order_waits(struct kap_order *o, bool for_data, struct kap_buf *why);
+/* Appends why this member is not ready. Returns false if it is ready. */
+bool kap_order_waits(struct kap_order *o, struct kap_buf *why);
 void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w);
 
 #endif

@@ -96,8 +96,8 @@ struct order_item { /* for the thread that reads the entries */
 
 struct order_member {
     kap_uuid id;
-    bool in_view, is_older; /* older: it is connected, and runs an older release */
-    int64_t apart_ns;       /* up to this position it has certainly had the same input as this member */
+    bool in_view;
+    int64_t apart_ns; /* up to this position it has certainly had the same input as this member */
 };
 
 struct order_response {            /* zeroed at first */
@@ -133,14 +133,12 @@ struct kap_order {
 
     _Atomic bool has_members;
     _Atomic bool refuses;           /* forwarded databases, as this member is being removed */
-    _Atomic bool awaits_older;      /* a member of an older release runs */
     _Atomic bool wants_tick;        /* a tick is on its way */
     _Atomic unsigned epoch;         /* counts how often this member has entered or left a view */
     _Atomic unsigned merged;        /* the epoch in which it has all input of its view */
     _Atomic int64_t applied_ns;     /* the position of the latest entry that the engine was given */
     _Atomic int64_t known_since_ns; /* kap_known_since() after that entry */
     _Atomic int64_t joined_ns;      /* when this member last joined a view, by its wall clock */
-    _Atomic int64_t paused_at_ns;   /* the position at which it has last begun to wait for an older release */
     _Atomic int64_t first_ns;       /* see kap_handover_feed.first_position */
     _Atomic int64_t merged_ns;      /* see kap_handover_feed.merged_position */
     _Atomic int64_t loaded_from_ns; /* see kap_handover_feed.loaded_responses */
@@ -163,7 +161,6 @@ struct kap_order {
     uint64_t views;
     struct kap_random random;
     TAILQ_HEAD(order_writes, order_write) proposed; /* the writes with a trailer */
-    bool omits_trailers;
     bool has_all_responses;   /* The input log records a position from which it has all responses. */
     bool is_closed, is_alone; /* alone: it has no members, but writes from the time when it had */
 
@@ -284,8 +281,7 @@ void order_number_ticket(struct kap_order *o,
 struct order_trailer order_read_trailer(struct kap_str bytes);
 void order_add_trailer(struct kap_order *o, struct order_write *w);    /* before it is proposed; changes its digest */
 bool order_remove_trailer(struct kap_order *o, struct order_write *w); /* false: it has none */
-void order_omit_trailers(struct kap_order *o, bool omits);
-void order_flag_resent(struct kap_order *o); /* This member has left its view. */
+void order_flag_resent(struct kap_order *o);                           /* This member has left its view. */
 void order_note_entry(struct kap_order *o, const struct kap_delivery_entry *e);
 
 /* copies.c; the second one on the thread that reads the entries */

@@ -33,7 +33,7 @@ static bool store_copy(struct kap_order *o, int64_t gap_ns, bool has_stopped)
     const int64_t position_ns = o->applied_ns;
     const bool is_readable = o->known && (has_stopped || order_is_in_step(o));
     if (is_readable && gap_ns > kap_known_since(o->known))
-        kap_known_write(o->known, KAP_KNOWN_FORMAT, &copy);
+        kap_known_write(o->known, &copy);
     kap_unlock(&o->known_lock);
     if (copy.n == 0)
         return is_readable;

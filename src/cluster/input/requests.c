@@ -1,11 +1,11 @@
 /* A member that has joined a view asks another one for the known points, and for the points since both parted.
  *
  *   request   kind, needs_all, position at which both parted, position to reach, last position that is wanted,
- *             and from protocol 6 on the latest format of known points that the member reads
+ *             and the latest format of known points that the member reads
  *   response  position, time of that entry, position at which both parted, has_all, complete_after, known points,
  *             and entries with positions
  *
- * `kind`, `needs_all` and `has_all` matter only to older members, which may get just some measurements. */
+ * `kind`, `needs_all` and `has_all` are constant. They are sent because release 0.4.0 expects them. */
 #include "cluster/input/order_impl.h"
 
 #include "base/data/packed.h"
@@ -13,12 +13,9 @@
 
 #define MISSED_NS (30 * KAP_S) /* The tasks of a member that is away for longer have moved to others. */
 enum { ENTRIES_BYTES = 64 << 20 };
-/* Kind 1 is a merge without entries. Higher kinds ask for the points of single entries, and are refused. */
-enum { KIND_MERGE = 0, KIND_MAX = 1 };
+enum { KIND_MERGE = 0 };
 
 struct request {
-    bool needs_all;
-    enum kap_known_format format;
     int64_t apart_ns, position_ns, until_ns;
 };
 
@@ -64,12 +61,12 @@ static bool read_request(struct kap_str bytes, struct request *ret)
 {
     struct kap_reader in = { .in = bytes };
     const uint64_t kind = kap_get_u64(&in, "kind");
-    ret->needs_all = kap_get_byte(&in, "needs_all");
+    (void)kap_get_byte(&in, "needs_all");
     ret->apart_ns = kap_get_i64(&in, "apart");
     ret->position_ns = kap_get_i64(&in, "position");
     ret->until_ns = kap_get_i64(&in, "until");
-    ret->format = in.in.n && kap_get_u64(&in, "format") >= KAP_KNOWN_FORMAT ? KAP_KNOWN_FORMAT : KAP_KNOWN_FORMAT_1;
-    return !in.bad && kind <= KIND_MAX;
+    const uint64_t format = kap_get_u64(&in, "format");
+    return !in.bad && kind == KIND_MERGE && format >= KAP_KNOWN_FORMAT;
 }
 
 /* Under the lock of the known points. KAP_ETIMEOUT: the caller is to ask again. */
@@ -99,7 +96,7 @@ enum kap_status order_give_input(void *order, struct kap_str to, struct kap_str 
     kap_lock(&o->known_lock);
     const enum kap_status st = check_request(o, to, &r, &has, err);
     if (st == KAP_OK)
-        kap_known_write(o->known, r.format, &known);
+        kap_known_write(o->known, &known);
     kap_unlock(&o->known_lock);
     KAP_TRY(st);
     struct entries e = { 0 };
@@ -131,7 +128,7 @@ static enum kap_status ask_member(struct kap_order *o, const char *id, const str
     if (!order_find_member(o, kap_str(id), &member) || !order_is_linked(o, id))
         return KAP_ESTATE;
     kap_add_u64(&request, KIND_MERGE);
-    kap_buf_addc(&request, r->needs_all);
+    kap_buf_addc(&request, true);
     kap_add_i64(&request, member.apart_ns);
     kap_add_i64(&request, r->position_ns);
     kap_add_i64(&request, r->until_ns);
@@ -149,28 +146,16 @@ static enum kap_status ask_member(struct kap_order *o, const char *id, const str
     return in.bad ? KAP_EIO : KAP_OK;
 }
 
-/* The leader is asked first, as it is ahead. KAP_ETIMEOUT: a member may answer later. */
-static enum kap_status ask_members(struct kap_order *o, const struct request *r, struct order_response *ret)
-{
-    kap_uuid view[KAP_MEMBERS_MAX];
-    bool some_lag = false;
-    for (size_t i = 0, n = order_copy_view(o, view); i < n; i++) {
-        const enum kap_status st = ask_member(o, view[i], r, ret);
-        if (st == KAP_OK)
-            return KAP_OK;
-        some_lag |= st == KAP_ETIMEOUT;
-    }
-    order_response_done(ret);
-    return some_lag ? KAP_ETIMEOUT : KAP_ESTATE;
-}
-
-/* An older member that has had only some measurements is the last resort. */
+/* The leader is asked first, as it is ahead. */
 bool order_ask_view(struct kap_order *o, int64_t position_ns, struct order_response *ret)
 {
-    struct request r = { .needs_all = true, .position_ns = position_ns, .until_ns = INT64_MAX };
-    const enum kap_status st = ask_members(o, &r, ret);
-    r.needs_all = false;
-    return st == KAP_OK || (st != KAP_ETIMEOUT && ask_members(o, &r, ret) == KAP_OK);
+    const struct request r = { .position_ns = position_ns, .until_ns = INT64_MAX };
+    kap_uuid view[KAP_MEMBERS_MAX];
+    for (size_t i = 0, n = order_copy_view(o, view); i < n; i++)
+        if (ask_member(o, view[i], &r, ret) == KAP_OK)
+            return true;
+    order_response_done(ret);
+    return false;
 }
 
 bool order_next_entry(struct order_response *r, int64_t until_ns, int64_t *ret_position_ns, struct kap_str *ret)

@@ -1,5 +1,4 @@
-/* The trailer of an entry carries the marks of its points. Members of protocol 5 cannot read it, so no write has one while such a
- * member is connected. Equal points then count once on all members.
+/* The trailer of an entry carries the marks of its points.
  *
  *   trailer  [bookmark], marks, the size of both (4 bytes), the sending process (8), a hash of the entry without its trailer (8) */
 #include "cluster/input/order_impl.h"
@@ -28,7 +27,7 @@ struct order_trailer order_read_trailer(struct kap_str bytes)
 
 void order_add_trailer(struct kap_order *o, struct order_write *w)
 {
-    if (w->points == 0 || o->omits_trailers)
+    if (w->points == 0)
         return;
     const struct kap_str marks = kap_buf_str(&w->marks.bytes);
     const bool is_shared = w->w.is_brought || w->bytes.n >= SHARED_BYTES;
@@ -55,13 +54,6 @@ bool order_remove_trailer(struct kap_order *o, struct order_write *w)
     w->w.bytes.n = w->bytes.n -= size;
     TAILQ_REMOVE(&o->proposed, w, link);
     return true;
-}
-
-void order_omit_trailers(struct kap_order *o, bool omits)
-{
-    o->omits_trailers = omits;
-    while (omits && !TAILQ_EMPTY(&o->proposed))
-        (void)order_remove_trailer(o, TAILQ_FIRST(&o->proposed));
 }
 
 void order_flag_resent(struct kap_order *o)

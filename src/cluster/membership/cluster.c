@@ -156,19 +156,12 @@ static enum kap_rpc_welcome rpc_hello(void *ctx, const struct kap_rpc_hello *hel
                              kap_str(hello->rpc_address), kap_strn(hello->key, hello->key_n));
 }
 
-/* Older releases have another delivery protocol. */
-static bool has_one_log(const struct kap_cluster *c, struct kap_str member)
-{
-    struct kap_rpc_version version;
-    return kap_rpc_net_version(c->rpc, member, &version) && version.protocol >= KAP_RPC_PROTOCOL_ONE_LOG;
-}
-
 static void rpc_message(void *ctx, struct kap_str member, enum kap_rpc_channel channel, struct kap_str bytes)
 {
     struct kap_cluster *c = ctx;
     if (channel == KAP_RPC_CATALOG)
         kap_catalog_message(c->catalog, member, bytes);
-    else if (channel == KAP_RPC_DELIVERY && has_one_log(c, member))
+    else if (channel == KAP_RPC_DELIVERY)
         c->io.delivery_message(c->io.ctx, member, bytes);
     kap_cluster_touch(c);
 }
@@ -727,5 +720,5 @@ void kap_cluster_on_durable(struct kap_cluster *c, void (*fn)(void *ctx, uint64_
 
 bool kap_cluster_send(struct kap_cluster *c, struct kap_str member, struct kap_str bytes)
 {
-    return has_one_log(c, member) && kap_rpc_net_send(c->rpc, member, KAP_RPC_DELIVERY, bytes);
+    return kap_rpc_net_send(c->rpc, member, KAP_RPC_DELIVERY, bytes);
 }

@@ -298,27 +298,3 @@ void kap_cluster_stats(struct kap_cluster *c, struct kap_stat_writer *w)
         kap_stat(w, figures[i].type, figures[i].name, (int64_t)figures[i].value);
     kap_stat_end(w);
 }
-
-/* --- older releases --- */
-
-struct older_members {
-    struct kap_cluster *c;
-    unsigned protocol;
-    struct kap_buf *addresses;
-};
-
-static void list_older_on_loop(void *arg)
-{
-    const struct older_members *o = arg;
-    for (size_t i = 1; o->c->rpc && i < kap_members_count(o->c->members); i++) {
-        const struct kap_member_info *m = kap_members_at(o->c->members, i);
-        struct kap_rpc_version version;
-        if (kap_rpc_net_version(o->c->rpc, kap_str(m->id), &version) && version.max < o->protocol)
-            kap_buf_addf(o->addresses, "%s%.*s", o->addresses->n ? ", " : "", KAP_STR_ARG(m->api_address));
-    }
-}
-
-bool kap_cluster_list_older_members(struct kap_cluster *c, unsigned protocol, struct kap_buf *ret)
-{
-    return kap_loop_call(c->opts.loop, list_older_on_loop, &(struct older_members){ c, protocol, ret }) && ret->n;
-}

@@ -56,9 +56,6 @@ void kap_cluster_write_gossip_keys(struct kap_cluster *c, struct kap_json *j);
 /* Begins a rotation; gossip_keys shows its progress. KAP_ESTATE: this cluster's keys are not its own. */
 enum kap_status kap_cluster_rotate_gossip_key(struct kap_cluster *c, struct kap_error *err);
 bool kap_cluster_has_removed(struct kap_cluster *c, struct kap_str member_id); /* from this cluster */
-/* Fills the empty `ret` with the API addresses of members that lacked this protocol version at their latest connection.
- * False: there is none. */
-bool kap_cluster_list_older_members(struct kap_cluster *c, unsigned protocol, struct kap_buf *ret);
 /* A new token with which another cluster may add this server. */
 void kap_cluster_make_join_token(struct kap_cluster *c, char ret[KAP_JOIN_TOKEN_SIZE]);
 

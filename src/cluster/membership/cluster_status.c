@@ -227,8 +227,9 @@ static bool report_other_protocol(struct look *l, const struct kap_member_info *
     report(
         l, KAP_PROBLEM_MEMBER_DOWN, m, false,
         "member %s (%.*s) runs Kapacitor %s with version %u of the protocol between members, this one runs " KAP_VERSION
-        " with versions %d to %d: they do not work together; see docs/operation/upgrade.md",
-        m->id, KAP_STR_ARG(m->rpc_address), v.program, v.max, KAP_RPC_PROTOCOL_MIN, KAP_RPC_PROTOCOL_MAX);
+        " with versions %d to %d: they do not work together; %s",
+        m->id, KAP_STR_ARG(m->rpc_address), v.program, v.max, KAP_RPC_PROTOCOL_MIN, KAP_RPC_PROTOCOL_MAX,
+        kap_rpc_get_upgrade_advice(v.max));
     return true;
 }
 
@@ -252,11 +253,6 @@ static void member_problems(struct look *l, const struct kap_member_info *m)
         report(l, KAP_PROBLEM_MEMBER_DOWN, m, kap_clock_mono(c->opts.clock) < kap_cluster_link_due(c, m->id),
                "member %s (%.*s) gossips, but there is no RPC connection to it: is port %.*s blocked (TCP)?", m->id,
                KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->rpc_address).port));
-    else if (kap_rpc_net_version(c->rpc, kap_str(m->id), &version) && version.protocol < KAP_RPC_PROTOCOL_ONE_LOG)
-        report(l, KAP_PROBLEM_MEMBER_DOWN, m, false,
-               "member %s (%.*s) runs Kapacitor %s: this member takes no input and sends no alerts until that one is "
-               "upgraded",
-               m->id, KAP_STR_ARG(m->rpc_address), version.program);
     else if (seen && seen->detours >= DETOURS)
         report(l, KAP_PROBLEM_MEMBER_DEGRADED, m, false,
                "member %s (%.*s) gets no gossip from this one directly, or does not answer it: is port %.*s blocked "

@@ -124,12 +124,6 @@ static void on_later_answer(void *ctx, enum kap_status status, struct kap_str by
     kap_free(l);
 }
 
-unsigned kap_peers_protocol(const struct kap_peers *p, const char *member)
-{
-    struct kap_rpc_version version;
-    return kap_rpc_net_version(p->cluster->rpc, kap_str(member), &version) ? version.protocol : 0;
-}
-
 void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,
                           kap_peers_answer_fn fn, void *ctx)
 {

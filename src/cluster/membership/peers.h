@@ -40,9 +40,6 @@ typedef void (*kap_peers_answer_fn)(void *ctx, enum kap_status status, const Kap
 void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,
                           kap_peers_answer_fn fn, void *ctx);
 
-/* The protocol version in use with a member; 0: not known. The loop's thread. */
-unsigned kap_peers_protocol(const struct kap_peers *p, const char *member);
-
 /* Waits until there is a connection to each member that gossip sees, where one may be expected, for example right
  * after a partition. For answers on behalf of all members. Bounded; returns at once in most cases. Any thread but
  * the loop's. */

@@ -165,7 +165,7 @@ static int post_message(struct kap_records *r, const char *member, struct kap_st
     return status;
 }
 
-/* False: it has failed, or was not made. A member of an earlier version answers 404. */
+/* False: it has failed, or was not made. */
 static bool call(struct kap_records *r, struct member *m, const struct kap_buf *message, struct kap_buf *ret)
 {
     struct kap_error err = { 0 };

@@ -8,8 +8,6 @@
 struct kap_topic_handlers {
     struct kap_definitions *definitions;
     struct kap_topics *topics;
-    bool (*list_older_members)(void *ctx, struct kap_buf *ret); /* may be NULL */
-    void *ctx;
     kap_mutex change; /* It is held from the check whether an ID is taken to the change. */
 };
 
@@ -243,36 +241,9 @@ static enum kap_status put(struct kap_topic_handlers *h, const struct kap_handle
     return renamed ? drop(h, kap_str(spec->topic), kap_str(old_id), err) : KAP_OK;
 }
 
-void kap_topic_handlers_watch_upgrade(struct kap_topic_handlers *h, bool (*list)(void *ctx, struct kap_buf *ret),
-                                      void *ctx)
-{
-    h->list_older_members = list;
-    h->ctx = ctx;
-}
-
-/* A setting that release 0.3.0 lacks, or NULL. */
-static const char *find_new_setting(const struct kap_handler_spec *spec)
-{
-    const char *key;
-    json_t *v;
-    json_object_foreach(spec->options, key, v)
-    {
-        if (strcmp(spec->kind, "post") == 0 && (strcasecmp(key, "format") == 0 || strcasecmp(key, "max-alerts") == 0))
-            return key;
-    }
-    if (spec->rules.group.interval_ns)
-        return "group";
-    return kap_str(spec->title).n ? "title" : kap_str(spec->text).n ? "text" : NULL;
-}
-
 enum kap_status kap_topic_handlers_put(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
                                        const char *old_id, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf older = { 0 };
-    const char *setting = find_new_setting(spec);
-    if (setting && h->list_older_members && h->list_older_members(h->ctx, &older))
-        return kap_fail(err, KAP_ESTATE, "the older release at %s does not know \"%s\": upgrade all members first",
-                        older.p, setting);
     kap_lock(&h->change);
     const enum kap_status st = put(h, spec, old_id, err);
     kap_unlock(&h->change);

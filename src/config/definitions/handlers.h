@@ -12,10 +12,6 @@ struct kap_topic_handlers;
 enum kap_status kap_topic_handlers_new(struct kap_definitions *definitions, struct kap_topics *topics,
                                        struct kap_topic_handlers **ret, struct kap_error *err);
 void kap_topic_handlers_free(struct kap_topic_handlers *h); /* NULL is fine */
-/* Before the first change. `list` appends the members of an older release, and returns whether there are any. While there are,
- * handlers that they cannot read are refused. */
-void kap_topic_handlers_watch_upgrade(struct kap_topic_handlers *h, bool (*list)(void *ctx, struct kap_buf *ret),
-                                      void *ctx);
 /* Checks, stores, and puts into effect here. `old_id`: of the handler that it replaces, NULL: it is new
  * (KAP_EEXIST when there is one). Texts as the reference has them behind "failed to create handler: ". */
 enum kap_status kap_topic_handlers_put(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,

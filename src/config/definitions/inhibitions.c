@@ -108,7 +108,7 @@ enum kap_status kap_inhibition_read_file(struct kap_str id, struct kap_str text,
 enum kap_status kap_stored_inhibitions_put(const struct kap_stored_inhibitions *st, struct kap_str id,
                                            struct kap_str text, bool *ret_changed, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf stored = { 0 }, older = { 0 };
+    KAP_AUTO_BUF struct kap_buf stored = { 0 };
     json_t *body;
     KAP_TRY(kap_inhibition_read_file(id, text, &body, err));
     KAP_AUTO_FREE char *json = json_dumps(body, JSON_COMPACT);
@@ -117,9 +117,6 @@ enum kap_status kap_stored_inhibitions_put(const struct kap_stored_inhibitions *
     *ret_changed = !kap_str_is(kap_buf_str(&stored), json);
     if (!*ret_changed)
         return KAP_OK;
-    if (st->list_older_members(st->ctx, &older))
-        return kap_fail(err, KAP_ESTATE, "the older release at %s has no inhibitions: upgrade all members first",
-                        older.p);
     return kap_definitions_put(st->definitions, KAP_DEFINITION_INHIBITION, id, kap_str(json), err);
 }
 

@@ -15,14 +15,11 @@ enum kap_status kap_inhibition_read_file(struct kap_str id, struct kap_str text,
 struct kap_stored_inhibitions {
     struct kap_definitions *definitions;
     struct kap_topics *topics;
-    /* Appends the members whose release has no inhibitions. False: there are none. */
-    bool (*list_older_members)(void *ctx, struct kap_buf *ret);
-    void *ctx;
 };
 
 /* `st` is borrowed until kap_definitions_unregister(). */
 enum kap_status kap_stored_inhibitions_register(struct kap_stored_inhibitions *st, struct kap_error *err);
-/* Stores the inhibition of a text in YAML or JSON, unless it is stored already. KAP_ESTATE: a member is too old. */
+/* Stores the inhibition of a text in YAML or JSON, unless it is stored already. */
 enum kap_status kap_stored_inhibitions_put(const struct kap_stored_inhibitions *st, struct kap_str id,
                                            struct kap_str text, bool *ret_changed, struct kap_error *err);
 

@@ -141,9 +141,9 @@ static void on_hello(struct conn *c, struct kap_str body)
     if (kap_rpc_common_protocol(&c->hello) == 0) {
         kap_fail(&err, KAP_ESTATE,
                  "no common protocol version: Kapacitor %s supports %u to %u, Kapacitor " KAP_VERSION
-                 " supports %u to %u; see docs/operation/upgrade.md",
+                 " supports %u to %u; %s",
                  c->hello.program, c->hello.version_min, c->hello.version_max, net->hello.version_min,
-                 net->hello.version_max);
+                 net->hello.version_max, kap_rpc_get_upgrade_advice(c->hello.version_max));
         kap_rpc_conn_send_failure(c, KAP_RPC_GOODBYE, 0, KAP_ESTATE, err.msg);
         net->io.notice(net->io.ctx, err.msg, kap_str(c->address));
         kap_rpc_conn_close(c, false, err.msg);

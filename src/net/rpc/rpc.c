@@ -136,6 +136,14 @@ uint32_t kap_rpc_common_protocol(const struct kap_rpc_hello *hello)
     return latest >= hello->version_min && latest >= KAP_RPC_PROTOCOL_MIN ? latest : 0;
 }
 
+const char *kap_rpc_get_upgrade_advice(uint32_t version_max)
+{
+    if (version_max >= KAP_RPC_PROTOCOL_MIN)
+        return "see docs/operation/upgrade.md";
+    return "upgrade member by member to 0.4.0 first, or all at once (stop all, upgrade, start); "
+           "see docs/operation/upgrade.md";
+}
+
 void kap_rpc_failure_put(struct kap_buf *out, enum kap_status status, const char *text)
 {
     Kap__Rpc__Failure m = KAP__RPC__FAILURE__INIT;

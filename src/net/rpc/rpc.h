@@ -23,14 +23,9 @@ enum { KAP_IP_BYTES = 46 }; /* an IP address as text, and its end */
 /* The version of the protocol between members, which is the meaning of all messages. A released version never
  * changes. A change that members of the last release would misread gets the next number; kap_rpc_net_version()
  * returns the version of a member.
- *   1  the first builds of Kapacitor 0.1.0: not supported any more
- *   2  Kapacitor 0.1.0
- *   3  the first builds of Kapacitor 0.2.0
- *   4  Kapacitor 0.2.0: forwarded writes are packed (base/data/packed.h)
- *   5  Kapacitor 0.3.0: the input is part of the delivery log. With older members only definitions and requests
- *      are exchanged
- *   6  entries of the input have marks, which tell equal points from copies (cluster/input/trailers.c) */
-enum { KAP_RPC_PROTOCOL_MIN = 2, KAP_RPC_PROTOCOL_ONE_LOG = 5, KAP_RPC_PROTOCOL_MARKS = 6, KAP_RPC_PROTOCOL_MAX = 6 };
+ *   1 to 5  Kapacitor 0.1.0 to 0.3.0, whose members are refused
+ *   6       Kapacitor 0.4.0 */
+enum { KAP_RPC_PROTOCOL_MIN = 6, KAP_RPC_PROTOCOL_MAX = 6 };
 /* The format of frames. */
 enum { KAP_RPC_VERSION = 1, KAP_RPC_HEADER_BYTES = 16, KAP_RPC_FRAME_BYTES = 32 << 20 };
 enum { KAP_RPC_PROGRAM_BYTES = 32 };
@@ -96,6 +91,8 @@ void kap_rpc_hello_put(struct kap_buf *out, const struct kap_rpc_hello *hello);
 enum kap_status kap_rpc_hello_get(struct kap_str body, struct kap_rpc_hello *ret, struct kap_error *err);
 /* The latest protocol that its sender and this program support; 0: there is none. */
 uint32_t kap_rpc_common_protocol(const struct kap_rpc_hello *hello);
+/* Returns a static text that tells the operator what to do about a refused member whose latest protocol is `version_max`. */
+const char *kap_rpc_get_upgrade_advice(uint32_t version_max);
 void kap_rpc_failure_put(struct kap_buf *out, enum kap_status status, const char *text);
 /* Sets *err from a Failure and returns its status (never KAP_OK). */
 enum kap_status kap_rpc_failure_get(struct kap_str body, struct kap_error *err);

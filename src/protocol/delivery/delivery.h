@@ -292,8 +292,6 @@ void kap_delivery_drop_topic(struct kap_delivery *d, struct kap_str topic);
  * is 0. */
 void kap_delivery_leave(struct kap_delivery *d);
 void kap_delivery_stay(struct kap_delivery *d);
-/* This member leaves its view, and begins none before that time. It joins one that others have begun. */
-void kap_delivery_pause(struct kap_delivery *d, int64_t until_ns);
 /* Before the state of a task is handed over: its receiver does not raise the events in it, and its later events would make them old.
  * The log has the events that were submitted so far when executed() has reached the returned number. */
 uint64_t kap_delivery_flush(struct kap_delivery *d);

@@ -94,7 +94,7 @@ struct sync {
 
 struct weight {
     uint64_t points;
-    bool is_known; /* Kapacitor 0.3.0 does not count points. */
+    bool is_known; /* The member has begun to count points. */
     bool is_long;  /* Members have been missing for FED_SECONDS, in which most clients write at least once. */
 };
 
@@ -337,10 +337,9 @@ struct view {
     int64_t changed_at; /* the view, or which other members are heard */
     int64_t
         hears_from; /* since then it could have heard all members of the view: none was added, and it has not paused */
-    int64_t rival_at;     /* since when a member of another view is heard; 0: none is heard */
-    int64_t better_at;    /* since when there is a stronger view; 0: there is none */
-    int64_t given_up_ns;  /* the cluster's clock in the log that it has last given up for that of a stronger view */
-    int64_t paused_until; /* see kap_delivery_pause() */
+    int64_t rival_at;    /* since when a member of another view is heard; 0: none is heard */
+    int64_t better_at;   /* since when there is a stronger view; 0: there is none */
+    int64_t given_up_ns; /* the cluster's clock in the log that it has last given up for that of a stronger view */
     bool leaving, left;
     int64_t leaving_at;
 };
@@ -574,7 +573,7 @@ enum part {
     PART_READ,        /* asks the member that has made a call for a part of its data */
     PART_DATA,        /* the answer */
     PART_HAND_OVER,   /* the entry with which a leader has left, from a follower to the next leader */
-    PART_SELECT,      /* an older member asks for only some measurements; it gets all */
+    PART_SELECT,      /* No member sends this part. It keeps the numbers of the later ones. */
     PART_RETRACTED,   /* a joining member needs the leader's state of this event ID */
 };
 
@@ -588,7 +587,6 @@ enum log_kind {
     LOG_INPUT,
     LOG_CALL,
     LOG_RESPONSE,
-    LOG_RETIRED, /* a part of a write, which only older members exchange */
 };
 
 /* delivery.c */

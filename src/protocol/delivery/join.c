@@ -99,7 +99,7 @@ void join_on_send_changes(struct kap_delivery *d, struct peer *from, struct read
     /* A member may have been on a side of its own without knowing it, as it took silent members for ones without a view. */
     if (d->log.last > since && !d->log.restarted)
         input_note_apart(d);
-    apart_begin(d, from, since, r->in.n ? get_signed(r) : 0); /* Kapacitor 0.3.0 does not send that position. */
+    apart_begin(d, from, since, get_signed(r));
     sync_begin(d, from, since);
 }
 

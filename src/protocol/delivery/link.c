@@ -9,7 +9,7 @@ enum {
     BRINGS = 32,
     HAS_WEIGHT = 64,
     WEIGHT_IS_LONG = 128,
-    WEIGHT_SHIFT = 16, /* The points share the number of the flags, where Kapacitor 0.3.0 ignores them. */
+    WEIGHT_SHIFT = 16, /* The points share the number of the flags. */
     /* sent and not acknowledged; more would make the other side work for longer than milliseconds */
     WINDOW_BYTES = 512 << 10
 };

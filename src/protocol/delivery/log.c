@@ -400,8 +400,7 @@ static void log_take(struct kap_delivery *d, struct kap_str bytes)
     const struct kap_str kind = get_bytes(&r, 1);
     if (r.bad || index <= d->log.last)
         return; /* known: a member that claims the lead receives the same entries from several others */
-    /* An older member may pass on a part of a write when its leader fails. The next merge fetches the whole write. */
-    if (index != d->log.last + 1 || kind.p[0] == LOG_RETIRED) {
+    if (index != d->log.last + 1) {
         view_leave(d, "log entries are missing");
         return;
     }

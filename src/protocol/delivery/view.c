@@ -449,7 +449,7 @@ static void join_or_begin(struct kap_delivery *d)
             join_ask(d, leader);
         return;
     }
-    if ((!d->defined && d->now - d->started_at < KAP_START_LEAD_NS) || d->now < d->view.paused_until)
+    if (!d->defined && d->now - d->started_at < KAP_START_LEAD_NS)
         return;
     for (size_t i = 0; i < d->npeers; i++)
         if (may_wait_for(d, &d->peers[i]))
@@ -690,14 +690,6 @@ void view_stay(struct kap_delivery *d)
     d->view.leaving = d->view.left = false;
     if (d->view.role == LEADS)
         lead_begin(d);
-}
-
-void kap_delivery_pause(struct kap_delivery *d, int64_t until_ns)
-{
-    delivery_input(d);
-    d->view.paused_until = until_ns;
-    if (d->view.role != OUTSIDE && until_ns > d->now)
-        view_leave(d, "a member of an older release runs");
 }
 
 void view_confirm(struct kap_delivery *d, struct peer *p)

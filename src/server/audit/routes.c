@@ -64,7 +64,7 @@ static void list_records(void *ctx, struct kap_request *rq)
     json_decref(answer);
 }
 
-/* Members of version 0.2.0 send each of their records this way. */
+/* This route is part of the published API. Members exchange their records through cluster/records instead. */
 static void take_record(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

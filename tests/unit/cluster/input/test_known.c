@@ -85,7 +85,7 @@ static struct kap_known *make(void)
 static struct kap_known *copy_of(const struct kap_known *k)
 {
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-    kap_known_write(k, KAP_KNOWN_FORMAT, &bytes);
+    kap_known_write(k, &bytes);
     struct kap_known *copy = kap_known_read(kap_buf_str(&bytes));
     assert_non_null(copy);
     assert_int_equal(kap_known_since(copy), kap_known_since(k));
@@ -425,14 +425,12 @@ TEST(the_stored_points_of_protocol_5_are_recognised)
     static const char lines[] = "cpu,host=a v=1,w=2i 1\nlog text=\"x\" 2\n";
     struct kap_known *k = kap_known_read(kap_strn((const char *)stored, sizeof stored));
     assert_non_null(k);
-    for (enum kap_known_format format = KAP_KNOWN_FORMAT_1; format <= KAP_KNOWN_FORMAT; format++) {
-        KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-        kap_known_write(k, format, &bytes);
-        assert_true(format == KAP_KNOWN_FORMAT || bytes.n == sizeof stored);
-        kap_known_free(k);
-        k = kap_known_read(kap_buf_str(&bytes));
-        NONE_STAYS(k, NOW_NS, lines);
-    }
+    NONE_STAYS(k, NOW_NS, lines);
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+    kap_known_write(k, &bytes);
+    kap_known_free(k);
+    k = kap_known_read(kap_buf_str(&bytes));
+    NONE_STAYS(k, NOW_NS, lines);
     ALL_STAY(k, NOW_NS, "cpu,host=a v=1,w=3i 1\n");
     kap_known_add(k, &batch, &(struct kap_known_entry){ NOW_NS, .version = KAP_HASH_FORMER });
     assert_int_equal(batch.n, 0);
@@ -589,7 +587,7 @@ TEST(damaged_copies_are_refused)
     struct kap_known *k = make();
     ALL_STAY(k, NOW_NS, "cpu v=1 1\nmem v=1 1\n");
     add_others(k, NOW_NS, PIECE);
-    kap_known_write(k, KAP_KNOWN_FORMAT, &bytes);
+    kap_known_write(k, &bytes);
     kap_known_free(k);
     for (size_t n = 0; n < bytes.n; n += n < 200 || n + 300 > bytes.n ? 1 : 97)
         assert_null(kap_known_read(kap_strn(bytes.p, n)));

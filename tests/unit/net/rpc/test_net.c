@@ -616,15 +616,16 @@ TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_do
         uint32_t from, to, common;
         const char *refusal; /* NULL: understood */
     } cases[] = {
-        { 2, 2, 2, NULL }, /* Kapacitor 0.1.0 */
+        { 2, 6, 6, NULL }, /* Kapacitor 0.4.0 */
         { 1, 7, KAP_RPC_PROTOCOL_MAX, NULL },
         { 8, 9, 0,
           "no common protocol version: Kapacitor 0.1.0 supports 8 to 9, Kapacitor " KAP_VERSION
-          " supports 2 to 6; see docs/operation/upgrade.md" },
+          " supports 6 to 6; see docs/operation/upgrade.md" },
         { 3, 2, 0, "hello has a bad identity" },
-        { 1, 1, 0,
-          "no common protocol version: Kapacitor 0.1.0 supports 1 to 1, Kapacitor " KAP_VERSION
-          " supports 2 to 6; see docs/operation/upgrade.md" },
+        { 2, 5, 0, /* the versions of Kapacitor 0.3.0 */
+          "no common protocol version: Kapacitor 0.1.0 supports 2 to 5, Kapacitor " KAP_VERSION
+          " supports 6 to 6; upgrade member by member to 0.4.0 first, or all at once (stop all, upgrade, start); "
+          "see docs/operation/upgrade.md" },
     };
     const char *const told = cases[2].refusal; /* for the log */
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
@@ -662,7 +663,7 @@ TEST_WITH(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known, 
     struct kap_rpc_version known;
     node_open_with(&a, 0, cluster, NULL);
     const int s = dial_node(&a);
-    say_hello(s, 2, 4);
+    say_hello(s, 2, 6);
     for (int i = 0; i < PATIENCE_MS && !a.hellos; i++)
         run_for(1);
     assert_int_equal(a.hellos, 1);
@@ -672,7 +673,7 @@ TEST_WITH(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known, 
     kap_rpc_net_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), kap_str(address), KAP_STR("") }, 1);
     assert_true(a.linked);
     assert_true(kap_rpc_net_version(a.net, kap_str(ids[1]), &known));
-    assert_int_equal(known.protocol, 4);
+    assert_int_equal(known.protocol, 6);
     assert_int_equal(known.min, 2);
     close(s);
     kap_rpc_net_close(a.net);
@@ -773,7 +774,7 @@ TEST_WITH(test_one_that_asks_and_does_not_read_is_cut_off, set_up, tear_down)
     KAP_AUTO_BUF struct kap_buf frame = { 0 };
     char *big = kap_alloc(256 << 10);
     memset(big, 'x', 256 << 10);
-    say_hello(s, 2, 2);
+    say_hello(s, 2, 6);
     kap_rpc_frame_put(&frame, KAP_RPC_REQUEST, KAP_RPC_MEMBER, 1, kap_strn(big, 256 << 10));
     kap_free(big);
     bool gone = false;
