@@ -5,7 +5,7 @@
  */
 #include "alerts/state/topics.h"
 #include "base/mem.h"
-#include "protocol/delivery/delivery.h"
+#include "protocol/replicated_log/replog.h"
 #include "storage/alert_db.h"
 
 #include <stdio.h>
@@ -39,24 +39,24 @@ static double cpu_s(void)
     return (double)ts.tv_sec + (double)ts.tv_nsec * 1e-9;
 }
 
-static void store(void *ctx, const struct kap_delivery_store *op)
+static void store(void *ctx, const struct kap_replog_store *op)
 {
     struct bench *b = ctx;
     const struct kap_alert_key key = { op->key.hi, op->key.lo };
-    if (op->kind == KAP_DELIVERY_STORE_EVENT) {
+    if (op->kind == KAP_REPLOG_STORE_EVENT) {
         kap_alert_db_put_event(b->db, key, op->meta, op->blob, op->handlers, op->nhandlers, NULL, NULL, 0);
         b->stored++;
-    } else if (op->kind == KAP_DELIVERY_STORE_STATE) {
+    } else if (op->kind == KAP_REPLOG_STORE_STATE) {
         kap_alert_db_put_state(b->db, op->topic, op->id, op->index, op->blob);
     }
 }
 
-static void encode(void *ctx, const struct kap_delivery_event *e, struct kap_buf *ret)
+static void encode(void *ctx, const struct kap_replog_event *e, struct kap_buf *ret)
 {
     kap_event_encode(e->form, ret);
 }
 
-static void *take(void *ctx, const struct kap_delivery_event *e, struct kap_delivery_handlers *ret)
+static void *take(void *ctx, const struct kap_replog_event *e, struct kap_replog_handlers *ret)
 {
     struct bench *b = ctx;
     struct kap_event *ev = e->form;
@@ -65,7 +65,7 @@ static void *take(void *ctx, const struct kap_delivery_event *e, struct kap_deli
     kap_topics_apply(b->topics, ev, 0, &decision);
     ev->packed = KAP_STR("");
     kap_decision_done(&decision);
-    kap_delivery_add_handler(ret, KAP_STR("pager"));
+    kap_replog_add_handler(ret, KAP_STR("pager"));
     return ev;
 }
 
@@ -74,7 +74,7 @@ static void release(void *ctx, void *form)
     kap_event_unref(form);
 }
 
-static void deliver(void *ctx, const struct kap_delivery_event *e, struct kap_str handler)
+static void deliver(void *ctx, const struct kap_replog_event *e, struct kap_str handler)
 {
     /* The endpoint never answers: all stay pending. */
 }
@@ -85,7 +85,7 @@ static bool state_get(void *ctx, struct kap_str topic, struct kap_str id, struct
     return true;
 }
 
-static void notice(void *ctx, const struct kap_delivery_notice *n)
+static void notice(void *ctx, const struct kap_replog_notice *n)
 {
 }
 
@@ -104,17 +104,17 @@ static struct kap_event *event(int64_t i)
     return ev;
 }
 
-static void submit(struct kap_delivery *d, int64_t i)
+static void submit(struct kap_replog *d, int64_t i)
 {
     struct kap_error err;
     struct kap_event *ev = event(i);
-    const struct kap_delivery_event e = { .source = { 1, (uint64_t)i },
-                                          .topic = ev->topic,
-                                          .id = ev->id,
-                                          .time_ns = i,
-                                          .level = KAP_LEVEL_CRITICAL,
-                                          .form = ev };
-    if (kap_delivery_submit(d, &e, &err) != KAP_OK)
+    const struct kap_replog_event e = { .source = { 1, (uint64_t)i },
+                                        .topic = ev->topic,
+                                        .id = ev->id,
+                                        .time_ns = i,
+                                        .level = KAP_LEVEL_CRITICAL,
+                                        .form = ev };
+    if (kap_replog_submit(d, &e, &err) != KAP_OK)
         fail(err.msg);
 }
 
@@ -125,30 +125,30 @@ static void state_changes(const char *folder)
     struct bench b = { .topics = kap_topics_new(&options) };
     if (kap_alert_db_open(folder, &b.db, &err) != KAP_OK)
         fail(err.msg);
-    const struct kap_delivery_config config = {
+    const struct kap_replog_config config = {
         .self = KAP_STR("m"), .clock = &kap_clock_system, .seed = 1, .persist_states = true
     };
-    const struct kap_delivery_io io = { .store = store,
-                                        .encode = encode,
-                                        .accept = take,
-                                        .release = release,
-                                        .deliver = deliver,
-                                        .state_get = state_get,
-                                        .notice = notice,
-                                        .ctx = &b };
-    struct kap_delivery *d = kap_delivery_new(&config, &io);
-    kap_delivery_members(d, NULL, 0);
+    const struct kap_replog_io io = { .store = store,
+                                      .encode = encode,
+                                      .accept = take,
+                                      .release = release,
+                                      .deliver = deliver,
+                                      .state_get = state_get,
+                                      .notice = notice,
+                                      .ctx = &b };
+    struct kap_replog *d = kap_replog_new(&config, &io);
+    kap_replog_members(d, NULL, 0);
     const double start = now_s(), cpu = cpu_s();
     for (int64_t i = 0; i < CHANGES; i++)
         submit(d, i);
     const double queued = now_s();
     while (b.stored < CHANGES)
-        kap_delivery_tick(d); /* what is not delivered within milliseconds is stored */
+        kap_replog_tick(d); /* what is not delivered within milliseconds is stored */
     if (kap_alert_db_flush(b.db, &err) != KAP_OK)
         fail(err.msg);
     printf("%d state changes: queued after %.2f s, durable after %.2f s, %.2f s of CPU\n", CHANGES, queued - start,
            now_s() - start, cpu_s() - cpu);
-    kap_delivery_free(d);
+    kap_replog_free(d);
     kap_alert_db_close(b.db);
     kap_topics_free(b.topics);
 }

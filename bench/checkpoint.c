@@ -6,7 +6,7 @@
  *     checkpoint [groups [points a group [limit ms]]] */
 #include "base/mem.h"
 #include "stream/engine/engine.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
 

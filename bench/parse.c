@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/data/remote_write.h"
 #include "stream/engine/engine.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 #include <inttypes.h>
 #include <stdio.h>

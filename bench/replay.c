@@ -5,7 +5,7 @@
  */
 #include "base/mem.h"
 #include "stream/engine/engine.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "net/influxdb/influxdb.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/offline/replay/recording.h"

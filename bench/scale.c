@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "stream/engine/engine.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
 

@@ -14,23 +14,23 @@ static const char *text_of(const json_t *v)
 
 static void format_crashes(const json_t *answer, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "Time" }, { "Host" }, { "Version" }, { "Work" }, { "Cause" } };
+    static const struct kap_text_column columns[] = { { "Time" }, { "Host" }, { "Version" }, { "Work" }, { "Cause" } };
     const json_t *crashes = json_object_get(answer, "crashes"), *quarantined = json_object_get(answer, "quarantined");
     if (json_array_size(crashes) == 0) {
         kap_buf_adds(out, "No member has crashed.\n");
         return;
     }
-    struct kap_table *table = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *table = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(crashes); i++) {
         const json_t *crash = json_array_get(crashes, i);
-        kap_table_row(table, (const char *[]){ text_of(json_object_get(crash, "time")),
-                                               text_of(json_object_get(crash, "host")),
-                                               text_of(json_object_get(crash, "version")),
-                                               text_of(json_array_get(json_object_get(crash, "work"), 0)),
-                                               text_of(json_object_get(crash, "cause")) });
+        kap_text_table_row(table, (const char *[]){ text_of(json_object_get(crash, "time")),
+                                                    text_of(json_object_get(crash, "host")),
+                                                    text_of(json_object_get(crash, "version")),
+                                                    text_of(json_array_get(json_object_get(crash, "work"), 0)),
+                                                    text_of(json_object_get(crash, "cause")) });
     }
-    kap_table_print(table, out);
-    kap_table_free(table);
+    kap_text_table_print(table, out);
+    kap_text_table_free(table);
     kap_buf_adds(out, json_array_size(quarantined) ? "\nQuarantined:\n" : "\nNothing is quarantined.\n");
     for (size_t i = 0; i < json_array_size(quarantined); i++)
         kap_buf_addf(out, "  %s\n", text_of(json_array_get(quarantined, i)));

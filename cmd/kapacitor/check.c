@@ -15,7 +15,7 @@
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/json.h"
 #include "lang/tick/tick.h"
-#include "stream/nodes/cautions.h"
+#include "stream/nodes/missing_data_warnings.h"
 #include "tasks/files.h"
 
 #include <dirent.h>
@@ -148,7 +148,7 @@ static enum kap_status evaluate(struct checked *f, struct kap_tick_script *scrip
                                           .warn_ctx = f };
     struct kap_graph *graph;
     KAP_TRY(kap_tick_eval(script, &opt, &graph, NULL, hint, err));
-    kap_graph_cautions(graph, given.config != NULL, caution, f);
+    kap_graph_missing_data_warnings(graph, given.config != NULL, caution, f);
     if (given.pipeline)
         print_pipeline(f->path, graph);
     kap_graph_unref(graph);

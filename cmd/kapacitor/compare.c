@@ -5,7 +5,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/url.h"
-#include "changes.h"
+#include "level_changes.h"
 #include "client/table.h"
 #include "commands.h"
 #include "lang/pipeline/bind.h"
@@ -411,7 +411,7 @@ static json_t *to_json(const struct comparison *c)
 
 static void to_table(const struct comparison *c, struct kap_buf *out)
 {
-    const struct kap_column columns[] = {
+    const struct kap_text_column columns[] = {
         { "Time", 0, false, false },
         { "Topic", 0, false, false },
         { "ID", 0, false, false },
@@ -419,7 +419,7 @@ static void to_table(const struct comparison *c, struct kap_buf *out)
         { c->sides[1].shown, 0, false, false },
         { "Reason", 0, false, false },
     };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < c->n; i++) {
         const struct difference *d = &c->v[i];
         const struct change *one = d->have[0] ? d->have[0] : d->have[1];
@@ -428,11 +428,11 @@ static void to_table(const struct comparison *c, struct kap_buf *out)
         const char *const cells[] = {
             time.p, one->topic, one->id, level_of(d->have[0]), level_of(d->have[1]), d->reason
         };
-        kap_table_row(t, cells);
+        kap_text_table_row(t, cells);
     }
     if (c->n)
-        kap_table_print(t, out);
-    kap_table_free(t);
+        kap_text_table_print(t, out);
+    kap_text_table_free(t);
     kap_buf_adds(out, "From ");
     kap_time_format(out, c->from_ns, KAP_STR("2006-01-02T15:04:05Z"));
     kap_buf_adds(out, " to ");

@@ -73,7 +73,7 @@ void node_use_all(struct node *n);
 void node_add_copy(struct conversion *cv, struct node *map, const char *key, const struct node *from);
 json_t *convert_write_duration(int64_t ns);
 
-/* convert_losses.c */
+/* convert_unused.c */
 void convert_report_unused(struct conversion *cv);
 
 /* convert_routes.c */

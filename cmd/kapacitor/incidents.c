@@ -88,14 +88,14 @@ static void add_trimmed(struct kap_buf *out, const struct kap_buf *table)
 
 static void add_section(struct kap_buf *out, const char *title, const json_t *incidents, int64_t now_ns)
 {
-    const struct kap_column columns[] = {
+    const struct kap_text_column columns[] = {
         { title, 0, false, false }, { "", 0, false, false }, { "", 0, false, false }, { "", 0, false, false }
     };
     const json_t *incident;
     size_t i;
     if (json_array_size(incidents) == 0)
         return;
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(incidents, i, incident)
     {
         KAP_AUTO_BUF struct kap_buf level = { 0 }, name = { 0 }, when = { 0 }, who = { 0 };
@@ -113,11 +113,11 @@ static void add_section(struct kap_buf *out, const char *title, const json_t *in
         add_people(&who, incident);
         add_messages(&who, incident);
         const char *const cells[] = { level.p, name.p, when.p, who.p };
-        kap_table_row(t, cells);
+        kap_text_table_row(t, cells);
     }
     KAP_AUTO_BUF struct kap_buf table = { 0 };
-    kap_table_print(t, &table);
-    kap_table_free(t);
+    kap_text_table_print(t, &table);
+    kap_text_table_free(t);
     add_trimmed(out, &table);
 }
 
@@ -152,7 +152,7 @@ int kap_alerts_report(struct kap_client *c, const char *last)
 
 int kap_alerts_incidents(struct kap_client *c, const char *last)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "ID", 0, false, false },    { "Level", 0, false, false }, { "Since", 0, false, false },
         { "State", 0, false, false }, { "Open", 0, false, false },  { "Name", 0, false, false },
     };
@@ -167,7 +167,7 @@ int kap_alerts_incidents(struct kap_client *c, const char *last)
         return kap_program_failed(&err);
     if (kap_command_json)
         return kap_command_print_json(answer);
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "incidents"), i, incident)
     {
         KAP_AUTO_FREE char *open = kap_asprintf("%lld of %lld", (long long)kap_json_get_int(incident, "open"),
@@ -178,10 +178,10 @@ int kap_alerts_incidents(struct kap_client *c, const char *last)
                                       kap_json_get_cstr(incident, "state"),
                                       open,
                                       kap_json_get_cstr(incident, "name") };
-        kap_table_row(t, cells);
+        kap_text_table_row(t, cells);
     }
-    kap_table_print(t, &out);
-    kap_table_free(t);
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
     const json_int_t total = kap_json_get_int(answer, "total");
     if (total > (json_int_t)i)
         kap_buf_addf(&out, "and %lld more\n", (long long)(total - (json_int_t)i));

@@ -58,7 +58,7 @@ static void add_overrides(const json_t *schedule, struct kap_buf *out)
 
 static int list(struct kap_client *c)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "Schedule", 0, false, false }, { "On call", 0, false, false },  { "Until", 0, false, false },
         { "Next", 0, false, false },     { "Problems", 0, false, false },
     };
@@ -71,7 +71,7 @@ static int list(struct kap_client *c)
         return kap_program_failed(&err);
     if (kap_command_json)
         return kap_command_print_json(answer);
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "schedules"), i, s)
     {
         KAP_AUTO_BUF struct kap_buf now = { 0 }, until = { 0 }, next = { 0 };
@@ -80,10 +80,10 @@ static int list(struct kap_client *c)
         add_time(kap_json_get_cstr(s, "until"), &until);
         add_names(json_object_get(s, "next"), &next);
         const char *const cells[] = { kap_json_get_cstr(s, "id"), now.p, until.n ? until.p : "", next.p, problems };
-        kap_table_row(t, cells);
+        kap_text_table_row(t, cells);
     }
-    kap_table_print(t, &out);
-    kap_table_free(t);
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
     json_array_foreach(json_object_get(answer, "schedules"), i, s) add_overrides(s, &out);
     json_decref(answer);
     return kap_command_print(&out);

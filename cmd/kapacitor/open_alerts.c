@@ -54,7 +54,7 @@ static enum kap_status fetch(struct kap_client *c, const char *filter, json_t **
 
 static int list(struct kap_client *c, char **words, size_t n)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "Topic", 0, false, false }, { "ID", 0, false, false }, { "Level", 0, false, false },
         { "Since", 0, false, false }, { "By", 0, false, false }, { "Message", 0, false, false },
     };
@@ -68,7 +68,7 @@ static int list(struct kap_client *c, char **words, size_t n)
         return kap_program_failed(&err);
     if (kap_command_json)
         return kap_command_print_json(all);
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(all, i, alert)
     {
         const json_t *who = json_object_get(alert, "by");
@@ -78,10 +78,10 @@ static int list(struct kap_client *c, char **words, size_t n)
                                       kap_command_shorten_time(kap_json_get_cstr(alert, "level-since"), &since),
                                       kap_json_get_cstr(who, "name"),
                                       kap_json_get_cstr(alert, "message") };
-        kap_table_row(t, cells);
+        kap_text_table_row(t, cells);
     }
-    kap_table_print(t, &out);
-    kap_table_free(t);
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
     if (json_array_size(all) < total)
         kap_buf_addf(&out, "These are %zu of %zu alerts: the list has changed while it was read.\n",
                      json_array_size(all), total);
@@ -146,7 +146,7 @@ static void add_response(struct kap_client *c, const json_t *receiver, const jso
 /* For each handler when it was sent the present state, or the one at a time of the past, or why not. */
 static int why(struct kap_client *c, const struct kap_command *self, const char *name)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "Topic", 0, false, false },  { "Handler", 0, false, false },     { "Kind", 0, false, false },
         { "Result", 0, false, false }, { "When or why", 0, false, false },
     };
@@ -178,7 +178,7 @@ static int why(struct kap_client *c, const struct kap_command *self, const char 
     kap_buf_addf(&out, "%s since %s%s%s\n", kap_json_get_cstr(answer, "level"),
                  kap_command_shorten_time(kap_json_get_cstr(answer, "level-since"), &when),
                  *held_by ? ", held back by " : "", held_by);
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "receivers"), i, receiver)
     {
         const bool has_time = *kap_command_shorten_time(kap_json_get_cstr(receiver, "time"), &when);
@@ -186,22 +186,22 @@ static int why(struct kap_client *c, const struct kap_command *self, const char 
         const char *const cells[] = { kap_json_get_cstr(receiver, "topic"), kap_json_get_cstr(receiver, "handler"),
                                       kap_json_get_cstr(receiver, "kind"), kap_json_get_cstr(receiver, "result"),
                                       has_time ? kap_buf_str(&when).p : kap_json_get_cstr(receiver, "reason") };
-        kap_table_row(t, cells);
+        kap_text_table_row(t, cells);
     }
-    kap_table_print(t, &out);
-    kap_table_free(t);
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
     json_decref(answer);
     return kap_command_print(&out);
 }
 
 static void print_route(const json_t *answer, const char *topic, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { .title = "Topic" },
-                                                 { .title = "Handler" },
-                                                 { .title = "Kind" },
-                                                 { .title = "Notified" },
-                                                 { .title = "Detail" } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    static const struct kap_text_column columns[] = { { .title = "Topic" },
+                                                      { .title = "Handler" },
+                                                      { .title = "Kind" },
+                                                      { .title = "Notified" },
+                                                      { .title = "Detail" } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     const json_t *receivers = json_object_get(answer, "receivers"), *r;
     size_t i;
     json_array_foreach(receivers, i, r)
@@ -210,13 +210,13 @@ static void print_route(const json_t *answer, const char *topic, struct kap_buf 
                                       kap_json_get_cstr(r, "kind"),
                                       json_is_true(json_object_get(r, "notified")) ? "yes" : "no",
                                       kap_json_get_cstr(r, "detail") };
-        kap_table_row(t, cells);
+        kap_text_table_row(t, cells);
     }
     if (json_array_size(receivers))
-        kap_table_print(t, out);
+        kap_text_table_print(t, out);
     else
         kap_buf_addf(out, "The topic %s has no handler.\n", topic);
-    kap_table_free(t);
+    kap_text_table_free(t);
     if (!json_is_true(json_object_get(answer, "reaches-somebody")))
         kap_buf_addf(out, "Nobody would be notified of this %s alert.\n", kap_json_get_cstr(answer, "level"));
 }

@@ -1,7 +1,7 @@
 /* Resolves the references of definitions, and keeps their secrets out of the report of `apply`. */
 #include "secrets.h"
 
-#include "alerts/notify/sent.h"
+#include "alerts/notify/sent_content.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/url.h"

@@ -43,8 +43,8 @@ static enum kap_status test_services(struct kap_client *c, const char *pattern, 
 
 static void print_results(const json_t *results, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "Service", 20 }, { "Success", 10 }, { "Message" } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    static const struct kap_text_column columns[] = { { "Service", 20 }, { "Success", 10 }, { "Message" } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_t *result;
     size_t i;
     json_array_foreach((json_t *)(uintptr_t)results, i, result)
@@ -54,10 +54,10 @@ static void print_results(const json_t *results, struct kap_buf *out)
         const char *const cells[] = { name ? name : "",
                                       json_is_true(json_object_get(result, "success")) ? "true" : "false",
                                       message ? message : "" };
-        kap_table_row(t, cells);
+        kap_text_table_row(t, cells);
     }
-    kap_table_print(t, out);
-    kap_table_free(t);
+    kap_text_table_print(t, out);
+    kap_text_table_free(t);
 }
 
 static int service_tests(struct kap_client *c, const struct kap_command *self, char **args, size_t n)

@@ -5,7 +5,7 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "base/typed_time.h"
+#include "base/time_input.h"
 #include "client/table.h"
 #include "commands.h"
 
@@ -200,28 +200,28 @@ static void warn_of_missed(struct kap_client *c, const json_t *silence, json_int
 static void print_hits(struct kap_client *c, const json_t *silence)
 {
     enum { SHOWN = 20 };
-    static const struct kap_column columns[] = { { .title = "Topic" }, { .title = "ID" } };
+    static const struct kap_text_column columns[] = { { .title = "Topic" }, { .title = "ID" } };
     json_t *answer = fetch_hits(c, silence);
     if (!answer)
         return;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     const json_int_t hits = kap_json_get_int(answer, "hits");
     const json_t *alerts = json_object_get(answer, "events");
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(alerts) && i < SHOWN; i++)
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(json_array_get(alerts, i), "topic"),
-                                                kap_json_get_cstr(json_array_get(alerts, i), "id") });
+        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(json_array_get(alerts, i), "topic"),
+                                                     kap_json_get_cstr(json_array_get(alerts, i), "id") });
     kap_buf_addf(&out, "It matches %lld of %lld open alerts%s\n", hits,
                  hits + kap_json_get_int(answer, "loud") + kap_json_get_int(answer, "others"),
                  hits > SHOWN ? ", among them:"
                  : hits       ? ":"
                               : ".");
     if (hits)
-        kap_table_print(t, &out);
+        kap_text_table_print(t, &out);
     fputs(out.p, stderr);
     if (event || topic || tags.n)
         warn_of_missed(c, silence, hits);
-    kap_table_free(t);
+    kap_text_table_free(t);
     json_decref(answer);
 }
 
@@ -332,7 +332,7 @@ static void what(struct kap_buf *b, json_t *silence)
 
 static int list(struct kap_client *c)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "ID", 0, false, false },      { "Expires", 0, false, false }, { "Matches", 0, false, false },
         { "Comment", 0, false, false }, { "Starts", 0, false, false },  { "Windows", 0, false, false },
         { "Author", 0, false, false },
@@ -347,7 +347,7 @@ static int list(struct kap_client *c)
         json_decref(answer);
         return kap_command_print_json(all);
     }
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "silences"), i, silence)
     {
         KAP_AUTO_BUF struct kap_buf matches = { 0 }, start = { 0 }, end = { 0 }, hours = { 0 };
@@ -364,11 +364,11 @@ static int list(struct kap_client *c)
                                       get_start(silence, &start),
                                       kap_buf_str(&hours).p,
                                       kap_json_get_cstr(silence, "author") };
-        kap_table_row(t, cells);
+        kap_text_table_row(t, cells);
     }
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    kap_table_print(t, &out);
-    kap_table_free(t);
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
     json_decref(answer);
     return kap_command_print(&out);
 }

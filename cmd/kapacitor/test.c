@@ -6,7 +6,7 @@
 #include "server/registry.h"
 #include "server/udf.h"
 #include "alerts/handlers/handlers.h"
-#include "tasks/offline/test/trial.h"
+#include "tasks/offline/test/task_test.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -16,7 +16,7 @@
 
 #define FILES_MAX 10000
 
-static struct kap_trial_options given;
+static struct kap_task_test_options given;
 static const char *config_path; /* NULL: there are no UDFs */
 
 struct paths {
@@ -87,13 +87,13 @@ static const char *plural(size_t n)
 }
 
 /* False: the file cannot be tried. */
-static bool try_file(const char *path, struct kap_trial_result *total)
+static bool try_file(const char *path, struct kap_task_test_result *total)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_trial_result r = { 0 };
+    struct kap_task_test_result r = { 0 };
     struct kap_error err;
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
-    const enum kap_status st = kap_trial_file(path, &given, &out, &r, &err);
+    const enum kap_status st = kap_task_test_file(path, &given, &out, &r, &err);
     fputs(kap_buf_str(&out).p, stdout);
     fflush(stdout);
     total->passed += r.passed;
@@ -108,7 +108,7 @@ static bool try_file(const char *path, struct kap_trial_result *total)
 }
 
 /* The last lines, and the exit code. */
-static int sum_up(const struct kap_trial_result *total, size_t broken)
+static int sum_up(const struct kap_task_test_result *total, size_t broken)
 {
     const size_t cases = total->failed + total->passed;
     if (total->updated)
@@ -141,7 +141,7 @@ static enum kap_status open_udfs(struct kap_config **config, struct kap_udfs **r
 static int test(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct paths paths = { 0 };
-    struct kap_trial_result total = { 0 };
+    struct kap_task_test_result total = { 0 };
     struct kap_error err;
     size_t used, broken = 0;
     if (kap_flags_parse(self->flags, args, n, &used, &err) != KAP_OK)

@@ -68,12 +68,12 @@ static void add_row(struct kap_table *table, const json_t *token)
         json_is_true(json_object_get(token, "expired")) ? "expired" : kap_json_get_cstr(token, "expires"),
         json_is_true(json_object_get(token, "admin")) ? "admin" : kap_buf_str(&permissions).p,
     };
-    kap_table_row(table, cells);
+    kap_text_table_row(table, cells);
 }
 
 static int list_tokens(struct kap_client *c)
 {
-    static const struct kap_column columns[] = { { "User" }, { "Name" }, { "Expires" }, { "Permissions" } };
+    static const struct kap_text_column columns[] = { { "User" }, { "Name" }, { "Expires" }, { "Permissions" } };
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     struct kap_error err;
     json_t *response;
@@ -84,11 +84,11 @@ static int list_tokens(struct kap_client *c)
     json_decref(response);
     if (kap_command_json)
         return kap_command_print_json(tokens);
-    struct kap_table *table = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *table = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(tokens); i++)
         add_row(table, json_array_get(tokens, i));
-    kap_table_print(table, &out);
-    kap_table_free(table);
+    kap_text_table_print(table, &out);
+    kap_text_table_free(table);
     json_decref(tokens);
     return kap_command_print(&out);
 }

@@ -86,10 +86,10 @@ static int save(struct kap_client *c, const char *name, bool is_new)
 
 static void print_users(const json_t *all, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "Name", 0, false, false },
-                                                 { "Type", 0, false, false },
-                                                 { "Permissions", 0, false, false } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    static const struct kap_text_column columns[] = { { "Name", 0, false, false },
+                                                      { "Type", 0, false, false },
+                                                      { "Permissions", 0, false, false } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *user = json_array_get(all, i), *list = json_object_get(user, "permissions");
         const char *name = json_string_value(json_object_get(user, "name"));
@@ -97,11 +97,11 @@ static void print_users(const json_t *all, struct kap_buf *out)
         KAP_AUTO_BUF struct kap_buf permissions = { 0 };
         for (size_t k = 0; k < json_array_size(list); k++)
             kap_buf_addf(&permissions, "%s%s", k ? "," : "", json_string_value(json_array_get(list, k)));
-        kap_table_row(t,
-                      (const char *const[]){ name ? name : "", type ? type : "", permissions.n ? permissions.p : "" });
+        kap_text_table_row(
+            t, (const char *const[]){ name ? name : "", type ? type : "", permissions.n ? permissions.p : "" });
     }
-    kap_table_print(t, out);
-    kap_table_free(t);
+    kap_text_table_print(t, out);
+    kap_text_table_free(t);
 }
 
 static int list(struct kap_client *c, char **patterns, size_t n)

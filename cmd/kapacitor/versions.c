@@ -19,14 +19,14 @@ static void add_time(struct kap_buf *out, const char *time)
 
 static int print_list(json_t *answer)
 {
-    static const struct kap_column columns[] = { { "Version", 8, false, false },
-                                                 { "Since (UTC)", 17, false, false },
-                                                 { "Who", 3, false, false },
-                                                 { "Why", 0, false, false } };
+    static const struct kap_text_column columns[] = { { "Version", 8, false, false },
+                                                      { "Since (UTC)", 17, false, false },
+                                                      { "Who", 3, false, false },
+                                                      { "Why", 0, false, false } };
     if (kap_command_json)
         return kap_command_print_json(answer);
     const json_t *versions = json_object_get(answer, "versions");
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     for (size_t i = 0; i < json_array_size(versions); i++) {
         const json_t *v = json_array_get(versions, i);
@@ -36,10 +36,11 @@ static int print_list(json_t *answer)
         add_time(&time, kap_json_get_cstr(v, "time"));
         const char *who = *kap_json_get_cstr(v, "user") ? kap_json_get_cstr(v, "user")
                                                         : kap_json_get_cstr(v, "program");
-        kap_table_row(t, (const char *const[]){ number.p, kap_buf_str(&time).p, who, kap_json_get_cstr(v, "note") });
+        kap_text_table_row(t,
+                           (const char *const[]){ number.p, kap_buf_str(&time).p, who, kap_json_get_cstr(v, "note") });
     }
-    kap_table_print(t, &out);
-    kap_table_free(t);
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
     json_decref(answer);
     return kap_command_print(&out);
 }

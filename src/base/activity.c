@@ -99,10 +99,10 @@ void kap_wait_end(void)
 /* ---- watched threads ---- */
 
 static kap_mutex watched_lock = KAP_MUTEX("base/activity");
-static struct kap_watched *watched;
+static struct kap_watched_thread *watched;
 static _Atomic(const char *) hanging;
 
-void kap_watched_begin(struct kap_watched *w)
+void kap_watched_begin(struct kap_watched_thread *w)
 {
     w->activity = &kap_activity;
     w->thread = pthread_self();
@@ -113,22 +113,22 @@ void kap_watched_begin(struct kap_watched *w)
     kap_unlock(&watched_lock);
 }
 
-void kap_watched_end(struct kap_watched *w)
+void kap_watched_end(struct kap_watched_thread *w)
 {
     kap_lock(&watched_lock);
-    struct kap_watched **at = &watched;
+    struct kap_watched_thread **at = &watched;
     while (*at != w)
         at = &(*at)->next;
     *at = w->next;
     kap_unlock(&watched_lock);
 }
 
-bool kap_watched_tick(struct kap_watched *ret)
+bool kap_watched_tick(struct kap_watched_thread *ret)
 {
-    const struct kap_watched *longest = NULL;
+    const struct kap_watched_thread *longest = NULL;
     bool is_fatal = false;
     kap_lock(&watched_lock);
-    for (struct kap_watched *w = watched; w; w = w->next) {
+    for (struct kap_watched_thread *w = watched; w; w = w->next) {
         const uint64_t progress = atomic_load_explicit(&w->activity->progress, memory_order_relaxed);
         const bool works = progress != w->progress || atomic_load_explicit(&w->activity->waits, memory_order_relaxed);
         w->progress = progress;

@@ -81,11 +81,11 @@ const char *kap_abort_reason(void); /* of this thread; "": none */
 
 enum { KAP_HANG_S = 5 }; /* without progress, after which a watched thread hangs */
 
-struct kap_watched {
+struct kap_watched_thread {
     const char *name; /* "a worker" */
     unsigned fatal_s; /* without progress, after which the process has to end */
     /* Private: */
-    struct kap_watched *next;
+    struct kap_watched_thread *next;
     struct kap_activity *activity;
     pthread_t thread;
     uint64_t progress;
@@ -93,12 +93,12 @@ struct kap_watched {
 };
 
 /* The calling thread is watched between these calls. `w` is borrowed meanwhile. */
-void kap_watched_begin(struct kap_watched *w);
-void kap_watched_end(struct kap_watched *w);
+void kap_watched_begin(struct kap_watched_thread *w);
+void kap_watched_end(struct kap_watched_thread *w);
 
 /* To be called once a second. Time is counted in these calls and not by a clock, so that a suspended process does not hang
  * when it continues. True: *ret is a copy of a thread that has made no progress for its `fatal_s`. */
-bool kap_watched_tick(struct kap_watched *ret);
+bool kap_watched_tick(struct kap_watched_thread *ret);
 /* The name of a thread that hung at the latest tick; NULL: none did. Any thread; takes no lock. */
 const char *kap_hanging_thread(void);
 

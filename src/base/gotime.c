@@ -220,7 +220,7 @@ static void add_zone(struct kap_buf *b, int ahead_s, const char *colon, int part
         kap_buf_addf(b, "%s%02d", colon, size % 60);
 }
 
-static void add_chunk(struct kap_buf *b, enum chunk chunk, const struct kap_civil *c, const struct kap_local *zone)
+static void add_chunk(struct kap_buf *b, enum chunk chunk, const struct kap_civil *c, const struct kap_local_zone *zone)
 {
     const int hour12 = c->hour % 12 == 0 ? 12 : c->hour % 12;
     switch (chunk) {
@@ -271,7 +271,7 @@ static size_t fraction_at(struct kap_str s)
     return i < s.n && s.p[i] >= '0' && s.p[i] <= '9' ? 0 : i - 1;
 }
 
-void kap_civil_format(struct kap_buf *b, struct kap_civil c, struct kap_str layout, const struct kap_local *zone)
+void kap_civil_format(struct kap_buf *b, struct kap_civil c, struct kap_str layout, const struct kap_local_zone *zone)
 {
     while (layout.n) {
         size_t used = 1;
@@ -296,7 +296,7 @@ void kap_civil_format(struct kap_buf *b, struct kap_civil c, struct kap_str layo
 
 void kap_time_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout)
 {
-    static const struct kap_local utc = { 0, "UTC" };
+    static const struct kap_local_zone utc = { 0, "UTC" };
     kap_civil_format(b, kap_civil(time_ns), layout, &utc);
 }
 
@@ -329,19 +329,19 @@ int64_t kap_time_round(int64_t t_ns, int64_t d_ns)
 }
 
 /* Times that follow each other are mostly of the same minute, within which no zone changes. */
-struct kap_local kap_local(int64_t time_ns)
+struct kap_local_zone kap_local_zone(int64_t time_ns)
 {
     static _Thread_local struct {
         bool known;
         int64_t minute;
-        struct kap_local zone;
+        struct kap_local_zone zone;
     } last;
     const int64_t minute = floor_div(time_ns, KAP_MINUTE);
     if (last.known && last.minute == minute)
         return last.zone;
     const time_t seconds = (time_t)(minute * 60);
     struct tm tm;
-    last.zone = (struct kap_local){ 0, "UTC" };
+    last.zone = (struct kap_local_zone){ 0, "UTC" };
     if (localtime_r(&seconds, &tm)) {
         last.zone.ahead_s = (int)tm.tm_gmtoff;
         (void)snprintf(last.zone.name, sizeof last.zone.name, "%s", tm.tm_zone);
@@ -353,12 +353,12 @@ struct kap_local kap_local(int64_t time_ns)
 
 struct kap_civil kap_local_civil(int64_t time_ns)
 {
-    return kap_civil(time_ns + kap_local(time_ns).ahead_s * KAP_S);
+    return kap_civil(time_ns + kap_local_zone(time_ns).ahead_s * KAP_S);
 }
 
 void kap_local_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout)
 {
-    const struct kap_local zone = kap_local(time_ns);
+    const struct kap_local_zone zone = kap_local_zone(time_ns);
     kap_civil_format(b, kap_local_civil(time_ns), layout, &zone);
 }
 

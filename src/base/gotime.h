@@ -21,15 +21,15 @@ int64_t kap_time_truncate(int64_t t_ns, int64_t d_ns);
 int64_t kap_time_round(int64_t t_ns, int64_t d_ns);
 
 /* The time zone of the process (TZ, /etc/localtime) at an instant. */
-struct kap_local {
+struct kap_local_zone {
     int ahead_s;   /* of UTC */
     char name[12]; /* "CET" */
 };
-struct kap_local kap_local(int64_t time_ns);
+struct kap_local_zone kap_local_zone(int64_t time_ns);
 struct kap_civil kap_local_civil(int64_t time_ns);
 void kap_local_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout);
 /* `c` is the time in that zone, of any year. */
-void kap_civil_format(struct kap_buf *b, struct kap_civil c, struct kap_str layout, const struct kap_local *zone);
+void kap_civil_format(struct kap_buf *b, struct kap_civil c, struct kap_str layout, const struct kap_local_zone *zone);
 /* Whether the system's database has the time zone ("Europe/Berlin"; "", "UTC" and "Local" are always there). True as well
  * when there is no database to ask. */
 bool kap_time_zone_known(struct kap_str name);

@@ -2,8 +2,8 @@
 
 #include "base/activity.h"
 #include "base/address.h"
-#include "base/authorities.h"
-#include "base/blocked.h"
+#include "base/cert_authorities.h"
+#include "base/blocked_addresses.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/duration.h"

@@ -18,7 +18,7 @@ void kap_http_url(CURL *h, struct kap_str url);
 void kap_http_proxy(CURL *h, const char *proxy);
 /* The paths of PEM files; NULL and "" mean none. */
 struct kap_http_tls {
-    const char *ca_file;              /* see base/authorities.h */
+    const char *ca_file;              /* see base/cert_authorities.h */
     const char *cert_file, *key_file; /* of this client */
     bool skip_verify;
 };

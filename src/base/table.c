@@ -1,8 +1,8 @@
 #include "base/table.h"
 
-#include "base/expect.h"
+#include "base/prefetch.h"
 #include "base/mem.h"
-#include "base/small.h"
+#include "base/small_alloc.h"
 
 enum {
     FEWEST = 8,
@@ -127,7 +127,7 @@ void *kap_table_match(const struct kap_table *t, uint64_t hash, size_t *at)
 void kap_table_expect(const struct kap_table *t, uint64_t hash)
 {
     if (t->places)
-        kap_expect(&t->places[place_of(t, hash, 0)]);
+        kap_prefetch(&t->places[place_of(t, hash, 0)]);
 }
 
 /* NULL: it is not there. */

@@ -1,5 +1,5 @@
 /* Hash table of items that contain their own keys. It takes 11 bytes for each on average, and up to 32 in a small table
- * whose items change often. Items that small.h has allocated take the least. For keys that belong to no item, use map.h.
+ * whose items change often. Items that small_alloc.h has allocated take the least. For keys that belong to no item, use map.h.
  *
  *
  *     for (size_t at = 0; (x = kap_table_match(t, hash, &at));)
@@ -21,7 +21,7 @@ struct kap_table_place {
 
 struct kap_table {
     struct kap_table_place *places;
-    void **others; /* items that have no number in small.h */
+    void **others; /* items that have no number in small_alloc.h */
     uint32_t n, used, nplaces;
     uint32_t nothers, others_cap, free_other;
     uint32_t rebuilt; /* how often: its items are at other places then */

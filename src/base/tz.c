@@ -309,7 +309,7 @@ int64_t kap_tz_ahead_s(const struct kap_tz *tz, int64_t time_ns)
     if (!tz)
         return 0;
     if (tz == &kap_tz_local)
-        return kap_local(time_ns).ahead_s;
+        return kap_local_zone(time_ns).ahead_s;
     const int64_t at_s = time_ns / KAP_S - (time_ns % KAP_S < 0);
     size_t low = 0, high = tz->n;
     while (low < high) { /* the number of changes that have been */

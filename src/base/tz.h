@@ -8,7 +8,7 @@
 #include "base/str.h"
 
 struct kap_tz;                           /* NULL is UTC */
-extern const struct kap_tz kap_tz_local; /* of the process: kap_local() of gotime.h */
+extern const struct kap_tz kap_tz_local; /* of the process: kap_local_zone() of gotime.h */
 
 /* "" and "UTC" need no database. KAP_ENOTFOUND: there is no such zone. */
 enum kap_status kap_tz_new(struct kap_str name, struct kap_tz **ret, struct kap_error *err);

@@ -125,27 +125,27 @@ static void var_value(const json_t *var, struct kap_buf *out)
 
 static void print_table(struct kap_table *t, struct kap_buf *out)
 {
-    kap_table_print(t, out);
-    kap_table_free(t);
+    kap_text_table_print(t, out);
+    kap_text_table_free(t);
 }
 
 static void var_table(const json_t *vars, bool with_description, struct kap_buf *out)
 {
-    const struct kap_column columns[] = {
+    const struct kap_text_column columns[] = {
         { "Name", 30, true, false },
         { "Type", 10, true, false },
         { with_description ? "Default Value" : "Value", 40, true, false },
         { "Description", 40, true, false },
     };
-    struct kap_table *t = kap_table_new(columns, with_description ? 4 : 3);
+    struct kap_table *t = kap_text_table_new(columns, with_description ? 4 : 3);
     size_t n;
     const char **v = names(vars, &n);
     for (size_t i = 0; i < n; i++) {
         const json_t *var = json_object_get(vars, v[i]);
         KAP_AUTO_BUF struct kap_buf value = { 0 };
         var_value(var, &value);
-        kap_table_row(t, (const char *const[]){ v[i], kap_json_get_cstr(var, "type"), value.p ? value.p : "",
-                                                kap_json_get_cstr(var, "description") });
+        kap_text_table_row(t, (const char *const[]){ v[i], kap_json_get_cstr(var, "type"), value.p ? value.p : "",
+                                                     kap_json_get_cstr(var, "description") });
     }
     kap_free(v);
     print_table(t, out);
@@ -155,21 +155,21 @@ static void var_table(const json_t *vars, bool with_description, struct kap_buf 
 
 void kap_format_tasks(const json_t *tasks, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "ID", 3, false, false },
-                                                 { "Type", 10, true, false },
-                                                 { "Status", 10, true, false },
-                                                 { "Executing", 10, true, false },
-                                                 { "Databases and Retention Policies", 0, false, false } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    static const struct kap_text_column columns[] = { { "ID", 3, false, false },
+                                                      { "Type", 10, true, false },
+                                                      { "Status", 10, true, false },
+                                                      { "Executing", 10, true, false },
+                                                      { "Databases and Retention Policies", 0, false, false } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t n;
     const json_t **v = sorted(tasks, "id", &n);
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_BUF struct kap_buf list = { 0 };
         dbrps(json_object_get(v[i], "dbrps"), &list);
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(v[i], "type"),
-                                                kap_json_get_cstr(v[i], "status"),
-                                                json_is_true(json_object_get(v[i], "executing")) ? "true" : "false",
-                                                list.p });
+        kap_text_table_row(
+            t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(v[i], "type"),
+                                      kap_json_get_cstr(v[i], "status"),
+                                      json_is_true(json_object_get(v[i], "executing")) ? "true" : "false", list.p });
     }
     kap_free(v);
     print_table(t, out);
@@ -177,10 +177,10 @@ void kap_format_tasks(const json_t *tasks, struct kap_buf *out)
 
 void kap_format_templates(const json_t *templates, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "ID", 3, false, false },
-                                                 { "Type", 10, true, false },
-                                                 { "Vars", 40, true, false } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    static const struct kap_text_column columns[] = { { "ID", 3, false, false },
+                                                      { "Type", 10, true, false },
+                                                      { "Vars", 40, true, false } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t n, nvars;
     const json_t **v = sorted(templates, "id", &n);
     for (size_t i = 0; i < n; i++) {
@@ -189,8 +189,8 @@ void kap_format_templates(const json_t *templates, struct kap_buf *out)
         for (size_t k = 0; k < nvars; k++)
             kap_buf_addf(&list, "%s%s", k ? "," : "", vars[k]);
         kap_free(vars);
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(v[i], "type"),
-                                                list.p ? list.p : "" });
+        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(v[i], "type"),
+                                                     list.p ? list.p : "" });
     }
     kap_free(v);
     print_table(t, out);
@@ -214,19 +214,19 @@ static void size(int64_t bytes, struct kap_buf *out)
 
 void kap_format_recordings(const json_t *recordings, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "ID", 3, false, false },   { "Type", 8, true, false },  { "Status", 10, true, false },
         { "Size", 10, true, false }, { "Date", 23, true, false },
     };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(recordings); i++) {
         const json_t *v = json_array_get(recordings, i);
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
         KAP_AUTO_BUF struct kap_buf when = { 0 };
         size(kap_json_get_int(v, "size"), &bytes);
         date(kap_json_get_cstr(v, "date"), true, &when);
-        kap_table_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "type"),
-                                           kap_json_get_cstr(v, "status"), bytes.p, when.p });
+        kap_text_table_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "type"),
+                                                kap_json_get_cstr(v, "status"), bytes.p, when.p });
     }
     print_table(t, out);
 }
@@ -240,51 +240,51 @@ void kap_format_service_tests(const json_t *services, struct kap_buf *out)
 
 void kap_format_replays(const json_t *replays, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "ID", 3, false, false },    { "Task", 5, false, false }, { "Recording", 10, false, false },
         { "Status", 9, true, false }, { "Clock", 8, true, false }, { "Date", 23, true, false },
     };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(replays); i++) {
         const json_t *v = json_array_get(replays, i);
         KAP_AUTO_BUF struct kap_buf when = { 0 };
         date(kap_json_get_cstr(v, "date"), true, &when);
-        kap_table_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "task"),
-                                           kap_json_get_cstr(v, "recording"), kap_json_get_cstr(v, "status"),
-                                           kap_json_get_cstr(v, "clock"), when.p });
+        kap_text_table_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "task"),
+                                                kap_json_get_cstr(v, "recording"), kap_json_get_cstr(v, "status"),
+                                                kap_json_get_cstr(v, "clock"), when.p });
     }
     print_table(t, out);
 }
 
 void kap_format_topics(const json_t *topics, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "ID", 3, false, false },
-                                                 { "Level", 9, false, false },
-                                                 { "Collected", 10, true, true } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    static const struct kap_text_column columns[] = { { "ID", 3, false, false },
+                                                      { "Level", 9, false, false },
+                                                      { "Collected", 10, true, true } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
     json_array_foreach((json_t *)(uintptr_t)topics, i, v)
     {
         KAP_AUTO_BUF struct kap_buf collected = { 0 };
         kap_buf_addf(&collected, "%lld", (long long)kap_json_get_int(v, "collected"));
-        kap_table_row(t,
-                      (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "level"), collected.p });
+        kap_text_table_row(
+            t, (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "level"), collected.p });
     }
     print_table(t, out);
 }
 
 void kap_format_topic_handlers(const json_t *handlers, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "Topic", 11, false, false },
-                                                 { "ID", 11, false, false },
-                                                 { "Kind", 11, false, false } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    static const struct kap_text_column columns[] = { { "Topic", 11, false, false },
+                                                      { "ID", 11, false, false },
+                                                      { "Kind", 11, false, false } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
     json_array_foreach((json_t *)(uintptr_t)handlers, i, v)
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v, "topic"), kap_json_get_cstr(v, "id"),
-                                                kap_json_get_cstr(v, "kind") });
+        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(v, "topic"), kap_json_get_cstr(v, "id"),
+                                                     kap_json_get_cstr(v, "kind") });
     print_table(t, out);
 }
 
@@ -310,12 +310,12 @@ static void seconds_text(double cpu_ns, struct kap_buf *out)
 /* Memory and processor time of the task and of its nodes. */
 static void cost_table(const json_t *cost, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "Node", 20, true, false },
         { "Memory", 10, true, false },
         { "Processor", 12, true, false },
     };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_t *nodes = json_object_get(cost, "nodes"), *node;
     const char *name;
     for (int all = 1; all >= 0; all--) {
@@ -326,7 +326,7 @@ static void cost_table(const json_t *cost, struct kap_buf *out)
             KAP_AUTO_BUF struct kap_buf cpu = { 0 };
             size(kap_json_get_int(v, "bytes"), &bytes);
             seconds_text((double)kap_json_get_int(v, "cpu_ns"), &cpu);
-            kap_table_row(t, (const char *[]){ all ? "(all)" : name, bytes.p, cpu.p });
+            kap_text_table_row(t, (const char *[]){ all ? "(all)" : name, bytes.p, cpu.p });
             if (all)
                 break;
         }
@@ -383,7 +383,7 @@ static struct spender spender_of(const char *id, const json_t *before, const jso
 
 void kap_format_top(const json_t *before, const json_t *now, double seconds, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "Task", 20, false, false },        { "CPU %", 8, true, false },   { "Memory", 10, true, false },
         { "Dearest node", 20, true, false }, { "of it %", 8, true, false },
     };
@@ -397,7 +397,7 @@ void kap_format_top(const json_t *before, const json_t *now, double seconds, str
             v[running++] = spender_of(id, cost_of(before, id), cost);
     }
     qsort(v, running, sizeof *v, by_cost);
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < running; i++) {
         KAP_AUTO_BUF struct kap_buf cpu = { 0 };
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
@@ -405,7 +405,7 @@ void kap_format_top(const json_t *before, const json_t *now, double seconds, str
         kap_buf_addf(&cpu, "%.2f", (double)v[i].cpu_ns / seconds / 1e7);
         size(v[i].bytes, &bytes);
         kap_buf_addf(&share, "%.0f", v[i].cpu_ns ? (double)v[i].node_ns / (double)v[i].cpu_ns * 100 : 0.0);
-        kap_table_row(t, (const char *[]){ v[i].id, cpu.p, bytes.p, v[i].node, share.p });
+        kap_text_table_row(t, (const char *[]){ v[i].id, cpu.p, bytes.p, v[i].node, share.p });
     }
     kap_free(v);
     print_table(t, out);
@@ -460,11 +460,11 @@ static int by_event_time(const void *a, const void *b)
 
 static void event_table(const json_t *events, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "Event", 6, false, false },
-                                                 { "Level", 9, true, false },
-                                                 { "Message", 8, false, false },
-                                                 { "Date", 23, true, false } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    static const struct kap_text_column columns[] = { { "Event", 6, false, false },
+                                                      { "Level", 9, true, false },
+                                                      { "Message", 8, false, false },
+                                                      { "Date", 23, true, false } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t n;
     const json_t **v = sorted(events, "id", &n);
     qsort(v, n, sizeof *v, by_event_time);
@@ -472,8 +472,8 @@ static void event_table(const json_t *events, struct kap_buf *out)
         const json_t *state = json_object_get(v[i], "state");
         KAP_AUTO_BUF struct kap_buf when = { 0 };
         date(kap_json_get_cstr(state, "time"), true, &when);
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(state, "level"),
-                                                kap_json_get_cstr(state, "message"), when.p });
+        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(state, "level"),
+                                                     kap_json_get_cstr(state, "message"), when.p });
     }
     kap_free(v);
     print_table(t, out);
@@ -579,10 +579,10 @@ static int by_source(const void *a, const void *b)
 
 void kap_format_ingress_stats(const json_t *vars, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "Database", 9, false, false },
-                                                 { "Retention Policy", 17, false, false },
-                                                 { "Measurement", 12, false, false },
-                                                 { "Points Received", 15, true, true } };
+    static const struct kap_text_column columns[] = { { "Database", 9, false, false },
+                                                      { "Retention Policy", 17, false, false },
+                                                      { "Measurement", 12, false, false },
+                                                      { "Points Received", 15, true, true } };
     const json_t *all = json_object_get(vars, "kapacitor");
     const json_t **v = KAP_ARRAY(const json_t *, json_object_size(all) + 1);
     size_t n = 0;
@@ -594,14 +594,14 @@ void kap_format_ingress_stats(const json_t *vars, struct kap_buf *out)
             v[n++] = value;
     }
     qsort(v, n, sizeof *v, by_source);
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < n; i++) {
         const json_t *tags = json_object_get(v[i], "tags");
         KAP_AUTO_BUF struct kap_buf points = { 0 };
         kap_buf_addf(&points, "%lld", (long long)kap_json_get_int(json_object_get(v[i], "values"), "points_received"));
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(tags, "database"),
-                                                kap_json_get_cstr(tags, "retention_policy"),
-                                                kap_json_get_cstr(tags, "measurement"), points.p });
+        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(tags, "database"),
+                                                     kap_json_get_cstr(tags, "retention_policy"),
+                                                     kap_json_get_cstr(tags, "measurement"), points.p });
     }
     kap_free(v);
     print_table(t, out);

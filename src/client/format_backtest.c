@@ -78,7 +78,7 @@ static void add_row(const struct beside *s, const char *name, const int64_t *val
         row[i + 1] = cells[i];
     }
     row[s->n + 1] = remark;
-    kap_table_row(s->t, row);
+    kap_text_table_row(s->t, row);
 }
 
 static void add_count(const struct beside *s, const char *name, const char *key, const char *remark)
@@ -120,15 +120,17 @@ static char *difference(const struct beside *s)
 static void add_rules(struct kap_buf *out, const json_t *r)
 {
     struct beside s = { .n = json_array_size(json_object_get(r, "rules")) };
-    struct kap_column columns[RULES + 2] = { { .title = "" } };
+    struct kap_text_column columns[RULES + 2] = { { .title = "" } };
     s.n = KAP_MIN(s.n, (size_t)RULES);
     for (size_t i = 0; i < s.n; i++) {
         s.rules[i] = json_array_get(json_object_get(r, "rules"), i);
         const char *name = kap_json_get_cstr(s.rules[i], "name");
-        columns[i + 1] = (struct kap_column){ .title = name, .width = KAP_MAX((int)strlen(name), 8), .right = true };
+        columns[i + 1] = (struct kap_text_column){ .title = name,
+                                                   .width = KAP_MAX((int)strlen(name), 8),
+                                                   .right = true };
     }
-    columns[s.n + 1] = (struct kap_column){ .title = "" };
-    s.t = kap_table_new(columns, s.n + 2);
+    columns[s.n + 1] = (struct kap_text_column){ .title = "" };
+    s.t = kap_text_table_new(columns, s.n + 2);
     KAP_AUTO_FREE char *remark = difference(&s);
     add_count(&s, "notifications", "notifications", remark);
     add_handlers(&s);
@@ -138,8 +140,8 @@ static void add_rules(struct kap_buf *out, const json_t *r)
     KAP_AUTO_FREE char *name = kap_asprintf("  %s or longer", kap_json_get_cstr(r, "long"));
     KAP_AUTO_FREE char *lost = kap_asprintf("  %lld lost", kap_json_get_int(r, "long-lost"));
     add_count(&s, name, "long", s.n < 2 ? "" : kap_json_get_int(r, "long-lost") ? lost : "  none is lost");
-    kap_table_print(s.t, out);
-    kap_table_free(s.t);
+    kap_text_table_print(s.t, out);
+    kap_text_table_free(s.t);
 }
 
 static void add_errors(struct kap_buf *out, const json_t *r)
@@ -183,7 +185,7 @@ static void add_change(struct kap_buf *out, const json_t *r, const char *key, co
 
 static void add_values(struct kap_buf *out, const json_t *r)
 {
-    const struct kap_column columns[] = {
+    const struct kap_text_column columns[] = {
         { .title = kap_json_get_cstr(r, "var"), .width = 8 },
         { .title = "notifications", .width = 13, .right = true },
         { .title = "alerts", .width = 9, .right = true },
@@ -195,7 +197,7 @@ static void add_values(struct kap_buf *out, const json_t *r)
     json_t *v;
     if (json_array_size(json_object_get(r, "values")) == 0)
         return;
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(r, "values"), i, v)
     {
         static const char *const keys[] = { "notifications", "alerts", "lost", "long-lost" };
@@ -207,23 +209,23 @@ static void add_values(struct kap_buf *out, const json_t *r)
             (void)snprintf(cells[k], sizeof cells[k], "%lld", kap_json_get_int(v, keys[k]));
         const char *row[] = { shown,    cells[0], cells[1],
                               cells[2], cells[3], json_is_true(json_object_get(v, "present")) ? "  the script's" : "" };
-        kap_table_row(t, row);
+        kap_text_table_row(t, row);
     }
     kap_buf_addc(out, '\n');
-    kap_table_print(t, out);
-    kap_table_free(t);
+    kap_text_table_print(t, out);
+    kap_text_table_free(t);
 }
 
 /* --- single alerts --- */
 
 static void add_alerts(struct kap_buf *out, const json_t *r, const char *show)
 {
-    const struct kap_column columns[] = { { .title = "begin (UTC)" }, { .title = "duration" },
-                                          { .title = "level" },       { .title = "" },
-                                          { .title = "id" },          { .title = "message" } };
+    const struct kap_text_column columns[] = { { .title = "begin (UTC)" }, { .title = "duration" },
+                                               { .title = "level" },       { .title = "" },
+                                               { .title = "id" },          { .title = "message" } };
     size_t i;
     json_t *a;
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(r, "alerts"), i, a)
     {
         KAP_AUTO_BUF struct kap_buf begin = { 0 };
@@ -238,11 +240,11 @@ static void add_alerts(struct kap_buf *out, const json_t *r, const char *show)
                               kap_json_get_cstr(a, "change"),
                               kap_json_get_cstr(a, "id"),
                               kap_json_get_cstr(a, "message") };
-        kap_table_row(t, row);
+        kap_text_table_row(t, row);
     }
     kap_buf_addc(out, '\n');
-    kap_table_print(t, out);
-    kap_table_free(t);
+    kap_text_table_print(t, out);
+    kap_text_table_free(t);
 }
 
 void kap_format_backtest(const json_t *result, const char *show, struct kap_buf *out)
@@ -262,12 +264,12 @@ void kap_format_backtest(const json_t *result, const char *show, struct kap_buf 
 void kap_format_backtests(json_t *results, struct kap_buf *out)
 {
     static const char *const keys[] = { "alerts", "long", "notifications" };
-    const struct kap_column columns[] = { { .title = "rule" },
-                                          { .title = keys[0], .width = 8, .right = true },
-                                          { .title = keys[1], .width = 8, .right = true },
-                                          { .title = keys[2], .width = 14, .right = true },
-                                          { .title = "" } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    const struct kap_text_column columns[] = { { .title = "rule" },
+                                               { .title = keys[0], .width = 8, .right = true },
+                                               { .title = keys[1], .width = 8, .right = true },
+                                               { .title = keys[2], .width = 14, .right = true },
+                                               { .title = "" } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     const json_t *result;
     const char *id;
     json_object_foreach(results, id, result)
@@ -279,9 +281,9 @@ void kap_format_backtests(json_t *results, struct kap_buf *out)
         for (size_t k = 0; k < KAP_COUNT(keys); k++)
             (void)snprintf(cells[k], sizeof cells[k], "%lld", kap_json_get_int(json_array_get(rules, 0), keys[k]));
         const char *row[] = { id, cells[0], cells[1], cells[2], json_array_size(rules) > 1 ? change : "" };
-        kap_table_row(t, row);
+        kap_text_table_row(t, row);
     }
-    kap_table_print(t, out);
-    kap_table_free(t);
+    kap_text_table_print(t, out);
+    kap_text_table_free(t);
     json_object_foreach(results, id, result) add_errors(out, result);
 }

@@ -16,29 +16,29 @@ static void line(struct kap_buf *out, const char *key, const char *value)
 
 static void print_table(struct kap_table *t, struct kap_buf *out)
 {
-    kap_table_print(t, out);
-    kap_table_free(t);
+    kap_text_table_print(t, out);
+    kap_text_table_free(t);
 }
 
 static void observers(const json_t *cluster, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = { { "Observer", 40, false, false },
-                                                 { "Gossip Address", 15, false, false },
-                                                 { "Status", 0, false, false } };
+    static const struct kap_text_column columns[] = { { "Observer", 40, false, false },
+                                                      { "Gossip Address", 15, false, false },
+                                                      { "Status", 0, false, false } };
     size_t i;
     json_t *o;
     if (json_array_size(list(cluster, "observers")) == 0)
         return;
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
-    json_array_foreach(list(cluster, "observers"), i, o)
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(o, "name"), kap_json_get_cstr(o, "gossip-address"),
-                                                kap_json_get_cstr(o, "status") });
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    json_array_foreach(list(cluster, "observers"), i, o) kap_text_table_row(
+        t, (const char *const[]){ kap_json_get_cstr(o, "name"), kap_json_get_cstr(o, "gossip-address"),
+                                  kap_json_get_cstr(o, "status") });
     print_table(t, out);
 }
 
 void kap_format_members(const json_t *cluster, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "Member ID", 40, false, false },   { "Gossip Address", 15, false, false },
         { "RPC Address", 15, false, false }, { "API Address", 15, false, false },
         { "Roles", 7, false, false },        { "Status", 0, false, false },
@@ -46,10 +46,10 @@ void kap_format_members(const json_t *cluster, struct kap_buf *out)
     line(out, "State", kap_json_get_cstr(cluster, "state"));
     line(out, "Cluster ID", kap_json_get_cstr(cluster, "cluster-id"));
     line(out, "Local Member ID", kap_json_get_cstr(cluster, "local-member-id"));
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *m;
-    json_array_foreach(list(cluster, "members"), i, m) kap_table_row(
+    json_array_foreach(list(cluster, "members"), i, m) kap_text_table_row(
         t, (const char *const[]){ kap_json_get_cstr(m, "id"), kap_json_get_cstr(m, "gossip-address"),
                                   kap_json_get_cstr(m, "rpc-address"), kap_json_get_cstr(m, "api-address"),
                                   kap_json_get_cstr(m, "roles"), kap_json_get_cstr(m, "status") });
@@ -92,7 +92,7 @@ static void print_problems(const json_t *status, const char *key, const char *la
 
 void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "Member ID", 40, false, false }, { "RPC Address", 15, false, false },        { "Status", 9, false, false },
         { "RPC", 6, false, false },        { "Definitions behind", 20, false, false }, { "Version", 0, false, false },
     };
@@ -104,7 +104,7 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
                  kap_json_get_cstr(status, "gossip-security"));
     kap_buf_addf(out, "Events pending: %lld\n",
                  (long long)json_integer_value(json_object_get(status, "events-pending")));
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
     json_array_foreach(list(status, "certificates"), i, v) kap_buf_addf(
@@ -113,10 +113,10 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
     {
         KAP_AUTO_FREE char *behind = kap_asprintf(
             "%lld", (long long)json_integer_value(json_object_get(v, "definitions-behind")));
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "rpc-address"),
-                                                kap_json_get_cstr(v, "status"),
-                                                json_is_true(json_object_get(v, "linked")) ? "up" : "down", behind,
-                                                kap_json_get_cstr(v, "version") });
+        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "rpc-address"),
+                                                     kap_json_get_cstr(v, "status"),
+                                                     json_is_true(json_object_get(v, "linked")) ? "up" : "down", behind,
+                                                     kap_json_get_cstr(v, "version") });
     }
     print_table(t, out);
     print_problems(status, "problems", "Problem", out);
@@ -127,8 +127,8 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
 static void members_of(const json_t *things, const char *title, const char *key, const char *list_key,
                        const char *list_title, struct kap_buf *out)
 {
-    const struct kap_column columns[] = { { title, 30, false, false }, { list_title, 0, false, false } };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    const struct kap_text_column columns[] = { { title, 30, false, false }, { list_title, 0, false, false } };
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i, k;
     json_t *thing, *m;
     json_array_foreach((json_t *)(uintptr_t)things, i, thing)
@@ -137,7 +137,7 @@ static void members_of(const json_t *things, const char *title, const char *key,
         json_array_foreach(list(thing, list_key), k, m) kap_buf_addf(
             &names, "%s%s", k ? " " : "",
             kap_json_get_cstr(m, "api-address")[0] ? kap_json_get_cstr(m, "api-address") : kap_json_get_cstr(m, "id"));
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(thing, key), names.p ? names.p : "" });
+        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(thing, key), names.p ? names.p : "" });
     }
     print_table(t, out);
 }

@@ -30,12 +30,12 @@ static void add_age(struct kap_buf *out, const char *time)
 
 void kap_format_queues(const json_t *answer, struct kap_buf *out)
 {
-    static const struct kap_column columns[] = {
+    static const struct kap_text_column columns[] = {
         { "InfluxDB", 10, false, false }, { "Database", 10, false, false }, { "Policy", 10, false, false },
         { "Member", 10, false, false },   { "State", 8, false, false },     { "Points", 8, false, false },
         { "Disk", 8, false, false },      { "Oldest", 8, false, false },    { "Last response", 0, false, false },
     };
-    struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
+    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *q;
     json_array_foreach(json_object_get(answer, "queues"), i, q)
@@ -46,13 +46,13 @@ void kap_format_queues(const json_t *answer, struct kap_buf *out)
         kap_buf_addf(&points, "%lld", kap_json_get_int(q, "points"));
         add_bytes(&disk, (double)kap_json_get_int(q, "disk-bytes"));
         add_age(&age, kap_json_get_cstr(q, "oldest"));
-        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(q, "cluster"), kap_json_get_cstr(q, "database"),
-                                                kap_json_get_cstr(q, "retention-policy"),
-                                                kap_json_get_cstr(q, "member"), kap_json_get_cstr(q, "state"), points.p,
-                                                disk.p, age.p, kap_json_get_cstr(q, "error") });
+        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(q, "cluster"), kap_json_get_cstr(q, "database"),
+                                                     kap_json_get_cstr(q, "retention-policy"),
+                                                     kap_json_get_cstr(q, "member"), kap_json_get_cstr(q, "state"),
+                                                     points.p, disk.p, age.p, kap_json_get_cstr(q, "error") });
     }
-    kap_table_print(t, out);
-    kap_table_free(t);
+    kap_text_table_print(t, out);
+    kap_text_table_free(t);
 }
 
 void kap_format_queue_details(const json_t *answer, struct kap_buf *out)

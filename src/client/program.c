@@ -4,7 +4,7 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "base/typed_time.h"
+#include "base/time_input.h"
 
 #include <stdio.h>
 #include <termios.h>

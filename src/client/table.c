@@ -8,8 +8,8 @@
 #include <pthread.h>
 #include <wchar.h>
 
-struct kap_table {
-    struct kap_column *columns;
+struct kap_text_table {
+    struct kap_text_column *columns;
     size_t n;
     int *widths;
     char **cells; /* n for each row */
@@ -39,17 +39,17 @@ static int width_of(const char *text)
     return all;
 }
 
-static void grow(struct kap_table *t, size_t i, const char *cell)
+static void grow(struct kap_text_table *t, size_t i, const char *cell)
 {
     if (!t->columns[i].fixed && width_of(cell) + 1 > t->widths[i])
         t->widths[i] = width_of(cell) + 1;
 }
 
-struct kap_table *kap_table_new(const struct kap_column *columns, size_t n)
+struct kap_text_table *kap_text_table_new(const struct kap_text_column *columns, size_t n)
 {
-    struct kap_table *t = KAP_NEW(struct kap_table);
+    struct kap_text_table *t = KAP_NEW(struct kap_text_table);
     t->n = n;
-    t->columns = KAP_ARRAY(struct kap_column, n);
+    t->columns = KAP_ARRAY(struct kap_text_column, n);
     t->widths = KAP_ARRAY(int, n);
     for (size_t i = 0; i < n; i++) {
         t->columns[i] = columns[i];
@@ -59,7 +59,7 @@ struct kap_table *kap_table_new(const struct kap_column *columns, size_t n)
     return t;
 }
 
-void kap_table_free(struct kap_table *t)
+void kap_text_table_free(struct kap_text_table *t)
 {
     for (size_t i = 0; i < t->ncells; i++)
         kap_free(t->cells[i]);
@@ -69,7 +69,7 @@ void kap_table_free(struct kap_table *t)
     kap_free(t);
 }
 
-void kap_table_row(struct kap_table *t, const char *const *cells)
+void kap_text_table_row(struct kap_text_table *t, const char *const *cells)
 {
     KAP_GROW(t->cells, t->cap, t->ncells + t->n);
     for (size_t i = 0; i < t->n; i++) {
@@ -86,7 +86,7 @@ static void pad(struct kap_buf *out, int n)
         kap_buf_addc(out, ' ');
 }
 
-static void print_cell(const struct kap_table *t, size_t i, const char *cell, struct kap_buf *out)
+static void print_cell(const struct kap_text_table *t, size_t i, const char *cell, struct kap_buf *out)
 {
     const int fill = t->widths[i] - width_of(cell);
     if (t->columns[i].right)
@@ -96,7 +96,7 @@ static void print_cell(const struct kap_table *t, size_t i, const char *cell, st
         pad(out, fill);
 }
 
-void kap_table_print(const struct kap_table *t, struct kap_buf *out)
+void kap_text_table_print(const struct kap_text_table *t, struct kap_buf *out)
 {
     for (size_t i = 0; i < t->n; i++)
         print_cell(t, i, t->columns[i].title, out);

@@ -1,5 +1,5 @@
 subdir('alerts')
-subdir('once')
+subdir('side_effects')
 subdir('input')
 subdir('membership')
 subdir('records')

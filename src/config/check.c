@@ -232,16 +232,16 @@ static void note_console_urls(struct kap_config *c)
     }
 }
 
-void kap_config_foresee(struct kap_config *c)
+void kap_config_precheck(struct kap_config *c)
 {
     note_console_urls(c);
     for (size_t k = 0; k < c->nstates; k++) {
         const struct kap_config_state *s = &c->states[k];
         for (size_t i = 0; i < s->n; i++)
             note_unused(c, s, i);
-        for (size_t i = 0; s->def->foresee && i < s->n; i++) {
+        for (size_t i = 0; s->def->precheck && i < s->n; i++) {
             const void *element = kap_config_element_at(s, i);
-            const char *why = kap_config_is_on(s->def, element, "enabled") ? s->def->foresee(NULL, element) : NULL;
+            const char *why = kap_config_is_on(s->def, element, "enabled") ? s->def->precheck(NULL, element) : NULL;
             if (why)
                 kap_config_note(c, KAP_LOG_WARN, s->def->many ? "[[%s]]: %s" : "[%s]: %s", s->def->name, why);
         }

@@ -59,7 +59,7 @@ static void add_handlers(struct kap_config *c, const struct kap_handler_type *co
             .props = type->config_props,
             .needs = type->config_needs,
             .check = type->config_check,
-            .foresee = type->foresee,
+            .precheck = type->precheck,
             .many = type->config_many,
             .has_default = type->config_many,
             .element_key = type->config_many ? handler_element_key(type) : NULL,
@@ -222,7 +222,7 @@ static enum kap_status load(struct kap_config *c, const struct kap_config_args *
     if (auth->bcrypt_cost == 0) /* as Kapacitor 1.6 and later write it */
         auth->bcrypt_cost = KAP_CONFIG_BCRYPT_COST;
     KAP_TRY(kap_config_check_all(c, args->strict, err));
-    kap_config_foresee(c);
+    kap_config_precheck(c);
     return KAP_OK;
 }
 

@@ -40,8 +40,8 @@ struct kap_section {
     const struct kap_handler_need *needs; /* ends with an empty one; may be NULL */
     /* What the tables cannot say of an element; may be NULL. */
     enum kap_status (*check)(const void *config, struct kap_error *err);
-    const char *(*foresee)(const void *options,
-                           const void *config); /* of a handler (lang/pipeline/handler.h); may be NULL */
+    const char *(*precheck)(const void *options,
+                            const void *config); /* of a handler (lang/pipeline/handler.h); may be NULL */
 };
 
 struct kap_config_args {

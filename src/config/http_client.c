@@ -1,7 +1,7 @@
 #include "config/http_client.h"
 
 #include "base/buf.h"
-#include "base/blocked.h"
+#include "base/blocked_addresses.h"
 #include "base/http.h"
 #include "base/json_member.h"
 #include "base/mem.h"

@@ -45,13 +45,13 @@ bool kap_config_may_be_file(const struct kap_prop *p);
 const struct kap_prop *kap_config_secret_of(const struct kap_section *def, struct kap_str key);
 enum kap_status kap_config_read_secret(const struct kap_config *c, const struct kap_prop *p,
                                        const struct kap_toml *path, struct kap_toml **ret, struct kap_error *err);
-/* hidden.c: is this entry of a table, a header, a secret? */
+/* redact.c: is this entry of a table, a header, a secret? */
 bool kap_config_hides_entry(const struct kap_prop *table, struct kap_str name);
 /* The entries of two tables; of those of one name that of `b`, which is the result when `a` is no table. */
 struct kap_toml *kap_config_join(struct kap_arena *arena, const struct kap_toml *a, struct kap_toml *b);
 /* check.c: notes what will not work though it is sound. */
-void kap_config_foresee(struct kap_config *c);
-/* unknown.c */
+void kap_config_precheck(struct kap_config *c);
+/* unknown_keys.c */
 void kap_config_note(struct kap_config *c, enum kap_log_level level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* "'url' in section [slack]" */

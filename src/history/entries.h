@@ -7,7 +7,7 @@
 #include "base/uuid.h"
 
 /* What open web pages are informed of. */
-enum kap_change {
+enum kap_change_kind {
     KAP_CHANGE_ALERTS,
     KAP_CHANGE_DELIVERIES,
     KAP_CHANGE_SILENCES,

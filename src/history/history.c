@@ -5,7 +5,7 @@
 
 #include "history/alert_counts.h"
 #include "history/message_texts.h"
-#include "history/chapters.h"
+#include "history/blocks.h"
 #include "history/locator.h"
 
 #include "base/activity.h"
@@ -46,9 +46,9 @@ struct kap_history {
     const struct kap_clock *clock;
     struct kap_journal *journal;                                                  /* NULL: no history */
     struct kap_journal *texts, *copied_deliveries, *copied_texts, *copied_places; /* each may be NULL */
-    bool journal_fails;             /* its last flush failed, which was logged */
-    struct kap_chapters *chapters;  /* in the journal; NULL: no history */
-    struct kap_message_texts *sent; /* NULL: texts are not stored */
+    bool journal_fails;                  /* its last flush failed, which was logged */
+    struct kap_history_blocks *chapters; /* in the journal; NULL: no history */
+    struct kap_message_texts *sent;      /* NULL: texts are not stored */
     struct kap_alert_counts *counts;
     struct kap_history_listener listener;
     struct kap_incidents *incidents;
@@ -98,7 +98,7 @@ void kap_history_read(struct kap_history *h, const struct kap_history_query *q, 
                       bool (*delivery)(void *ctx, const struct kap_recorded_delivery *d))
 {
     if (h->chapters)
-        kap_chapters_read(h->chapters, &(struct kap_history_reader){ q, ctx, change, delivery });
+        kap_history_blocks_read(h->chapters, &(struct kap_history_reader){ q, ctx, change, delivery });
 }
 
 int64_t kap_history_known_since(struct kap_history *h)
@@ -360,10 +360,10 @@ void kap_history_add_change(struct kap_history *h, const struct kap_listed_alert
         kap_alert_counts_changed(h->counts, a->task, a->level, a->changed_ns, a->time_ns - a->open_ns);
     if (stored || !h->chapters || a->ntopics == 0)
         return;
-    kap_chapters_add_change(h->chapters, a, silenced, a->changed_ns);
+    kap_history_blocks_add_change(h->chapters, a, silenced, a->changed_ns);
     if (!kap_alert_counts_is_due(h->counts, a->changed_ns))
         return;
-    kap_chapters_end(h->chapters); /* changes are reported one at a time, so none comes in between */
+    kap_history_blocks_end(h->chapters); /* changes are reported one at a time, so none comes in between */
     kap_alert_counts_write(h->counts, a->changed_ns, keep_counts, h);
 }
 
@@ -392,7 +392,7 @@ void kap_history_report_result(struct kap_history *h, struct kap_str id, const s
 int64_t kap_history_flush(struct kap_history *h)
 {
     struct kap_error err;
-    const int64_t again_ms = h->chapters ? kap_chapters_tick(h->chapters, kap_clock_wall(h->clock)) : 0;
+    const int64_t again_ms = h->chapters ? kap_history_blocks_tick(h->chapters, kap_clock_wall(h->clock)) : 0;
     keep_notes(h);
     kap_message_texts_flush(h->sent);
     const bool fails = h->journal && kap_journal_flush(h->journal, &err) != KAP_OK;
@@ -505,7 +505,7 @@ static void take_outcome(struct kap_history *h, const struct kap_dispatch_try *t
     if (o->verdict != KAP_RETRY)
         count(f, at_ns, d.sent);
     if (o->verdict != KAP_RETRY && h->chapters)
-        kap_chapters_add_delivery(h->chapters, &d);
+        kap_history_blocks_add_delivery(h->chapters, &d);
     if (o->verdict != KAP_RETRY || o->attempts == 1) /* retries have the same text */
         kap_message_texts_add(h->sent, t, o, at_ns);
 }
@@ -618,7 +618,7 @@ struct kap_history *kap_history_new(const struct kap_config *config, const struc
     h->incidents = kap_incidents_new();
     kap_mutex_init(&h->locator_lock, "history/history:locator");
     if (h->journal) {
-        h->chapters = kap_chapters_new(h->journal, h->copied_deliveries, self);
+        h->chapters = kap_history_blocks_new(h->journal, h->copied_deliveries, self);
         kap_journal_read(h->journal, 0, recall_counts, h);
     }
     kap_mutex_init(&h->notes.lock, "history/history:notes");
@@ -638,7 +638,7 @@ void kap_history_free(struct kap_history *h)
     void *value;
     kap_log_keep(NULL, NULL);
     keep_notes(h);
-    kap_chapters_free(h->chapters);
+    kap_history_blocks_free(h->chapters);
     if (h->journal)
         kap_alert_counts_write(h->counts, kap_clock_wall(h->clock), keep_counts, h);
     kap_alert_counts_free(h->counts);
@@ -663,14 +663,14 @@ void kap_history_record_sets(struct kap_history *h, struct kap_record_set sets[K
 {
     if (!h->chapters)
         return;
-    sets[KAP_RECORDS_CHANGES] = kap_chapters_changes(h->chapters);
+    sets[KAP_RECORDS_CHANGES] = kap_history_blocks_changes(h->chapters);
     sets[KAP_RECORDS_CHANGES].stored = note_copy;
     sets[KAP_RECORDS_CHANGES].stored_ctx = h;
     if (h->copied_places)
         sets[KAP_RECORDS_PLACES] = (struct kap_record_set){
             .own = h->journal, .copies = h->copied_places, .share = share_place, .stored = note_copy, .stored_ctx = h
         };
-    sets[KAP_RECORDS_DELIVERIES] = kap_chapters_deliveries(h->chapters);
+    sets[KAP_RECORDS_DELIVERIES] = kap_history_blocks_deliveries(h->chapters);
     if (h->texts && h->copied_texts)
         sets[KAP_RECORDS_TEXTS] = (struct kap_record_set){ .own = h->texts, .copies = h->copied_texts };
 }

@@ -16,8 +16,8 @@ struct kap_incidents; /* alerts/incidents/incidents.h */
 
 struct kap_history_listener {
     void *ctx;
-    bool (*is_watched)(void *ctx);                                          /* see kap_history_is_watched() */
-    void (*changed)(void *ctx, enum kap_change what, struct kap_str entry); /* `entry`: one line of JSON */
+    bool (*is_watched)(void *ctx);                                               /* see kap_history_is_watched() */
+    void (*changed)(void *ctx, enum kap_change_kind what, struct kap_str entry); /* `entry`: one line of JSON */
     void (*located)(void *ctx); /* The place of an alert was recorded, and the other members need it at once. */
 };
 

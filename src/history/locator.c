@@ -4,7 +4,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/timer.h"
-#include "stream/engine/watched.h"
+#include "stream/engine/watched_series.h"
 #include "alerts/incidents/inventory.h"
 
 #include <stdatomic.h>
@@ -127,7 +127,7 @@ static const struct watched *watched_by(struct kap_locator *l, const struct kap_
     if (w && now_ns - w->at_ns < COUNTED_NS && w->at_ns >= l->surveyed_ns)
         return w;
     struct hosts hosts = { tag, kap_map_new() };
-    const struct kap_watched which = { .node = KAP_STR(""), .fits = add_host, .ctx = &hosts };
+    const struct kap_watched_query which = { .node = KAP_STR(""), .fits = add_host, .ctx = &hosts };
     size_t groups;
     if (kap_engine_watched(l->opts.engine, kap_sym_str(task), &which, &groups, NULL) != KAP_OK) {
         kap_map_free(hosts.all);
@@ -161,15 +161,15 @@ static void forget_watched(struct kap_locator *l, bool all)
 
 struct found {
     struct kap_arena *arena;
-    struct kap_problem *v;
+    struct kap_incident_alert *v;
     size_t n, cap;
 };
 
-static void add_problem(void *ctx, const struct kap_problem *p)
+static void add_problem(void *ctx, const struct kap_incident_alert *p)
 {
     struct found *f = ctx;
     KAP_GROW(f->v, f->cap, f->n + 1);
-    struct kap_problem *copy = &f->v[f->n++];
+    struct kap_incident_alert *copy = &f->v[f->n++];
     *copy = *p;
     copy->id = kap_arena_str(f->arena, p->id);
     copy->host = kap_arena_str(f->arena, p->host);
@@ -190,9 +190,9 @@ static bool has_unknown(struct kap_locator *l, const struct found *f)
 
 /* Places with few hosts, and those where all hosts are, are none. Returns the problem in binary form; "": its task does not
  * run here. */
-static struct kap_str locate(struct kap_locator *l, struct kap_problem *p, struct kap_arena *arena)
+static struct kap_str locate(struct kap_locator *l, struct kap_incident_alert *p, struct kap_arena *arena)
 {
-    struct kap_place places[KAP_PROBLEM_PLACES];
+    struct kap_location places[KAP_PROBLEM_PLACES];
     const struct watched *w = watched_by(l, p->task, p->host_tag);
     const struct kap_tags *tags = kap_inventory_find(l->inventory, p->host_tag, p->host);
     if (!w || w->hosts == 0)
@@ -203,7 +203,7 @@ static struct kap_str locate(struct kap_locator *l, struct kap_problem *p, struc
         const struct kap_str tag = kap_sym_str(tags->v[i].key), value = tags->v[i].val;
         const uint32_t hosts = hosts_at(w->places, key_of(&l->key, tag, value));
         if (hosts >= LEAST && hosts < w->hosts)
-            places[p->nplaces++] = (struct kap_place){ tag, value, hosts };
+            places[p->nplaces++] = (struct kap_location){ tag, value, hosts };
     }
     KAP_AUTO_BUF struct kap_buf packed = { 0 };
     kap_problem_pack(p, &packed);

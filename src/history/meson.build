@@ -1,10 +1,10 @@
 sources += files(
     'alert_counts.c',
-    'chapters.c',
+    'blocks.c',
     'history.c',
+    'legacy_records.c',
     'locator.c',
     'message_texts.c',
     'point_rate.c',
     'record_pages.c',
-    'single_records.c',
 )

@@ -2,7 +2,7 @@
 #include "oncall/impl.h"
 
 #include "oncall/calendar_copies.h"
-#include "base/blocked.h"
+#include "base/blocked_addresses.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"

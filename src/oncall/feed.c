@@ -34,7 +34,7 @@ static void add_time(struct kap_buf *out, const char *name, int64_t time_ns)
 }
 
 /* IDs have no character that must be escaped; the comma between them is one. */
-static void add_entry(const struct kap_feed *f, const struct kap_shift *s, int64_t from_ns, int64_t to_ns)
+static void add_entry(const struct kap_calendar_feed *f, const struct kap_shift *s, int64_t from_ns, int64_t to_ns)
 {
     KAP_AUTO_BUF struct kap_buf uid = { 0 }, summary = { 0 };
     if (from_ns / KAP_S == to_ns / KAP_S)
@@ -56,7 +56,7 @@ static void add_entry(const struct kap_feed *f, const struct kap_shift *s, int64
  * that purpose: a shift that is cut by the beginning of the range ends with that month at the latest. */
 void kap_feed_add(void *feed, const struct kap_shift *s)
 {
-    const struct kap_feed *f = feed;
+    const struct kap_calendar_feed *f = feed;
     for (int64_t from_ns = s->from_ns; s->n && from_ns < s->to_ns;) {
         const int64_t to_ns = KAP_MIN(month_ns(from_ns - 1, 2), s->to_ns);
         if (to_ns > month_ns(f->now_ns, -1))
@@ -65,15 +65,15 @@ void kap_feed_add(void *feed, const struct kap_shift *s)
     }
 }
 
-struct kap_feed kap_feed_begin(struct kap_buf *out, struct kap_str schedule, int64_t now_ns)
+struct kap_calendar_feed kap_feed_begin(struct kap_buf *out, struct kap_str schedule, int64_t now_ns)
 {
     KAP_AUTO_FREE char *name = kap_asprintf("X-WR-CALNAME:%.*s", KAP_STR_ARG(schedule));
     kap_buf_adds(out, "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//Kapacitor//On call//EN\r\n");
     add_line(out, kap_str(name));
-    return (struct kap_feed){ out, schedule, now_ns, month_ns(now_ns, -2), month_ns(now_ns, 4) };
+    return (struct kap_calendar_feed){ out, schedule, now_ns, month_ns(now_ns, -2), month_ns(now_ns, 4) };
 }
 
-void kap_feed_end(const struct kap_feed *f)
+void kap_feed_end(const struct kap_calendar_feed *f)
 {
     kap_buf_adds(f->out, "END:VCALENDAR\r\n");
 }

@@ -5,15 +5,15 @@
 
 #include "oncall/schedule.h"
 
-struct kap_feed {
+struct kap_calendar_feed {
     struct kap_buf *out;
     struct kap_str schedule;
     int64_t now_ns;
     int64_t from_ns, to_ns; /* the caller adds the shifts of this range, in order */
 };
 
-struct kap_feed kap_feed_begin(struct kap_buf *out, struct kap_str schedule, int64_t now_ns);
+struct kap_calendar_feed kap_feed_begin(struct kap_buf *out, struct kap_str schedule, int64_t now_ns);
 void kap_feed_add(void *feed, const struct kap_shift *s);
-void kap_feed_end(const struct kap_feed *f);
+void kap_feed_end(const struct kap_calendar_feed *f);
 
 #endif

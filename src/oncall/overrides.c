@@ -4,7 +4,7 @@
  * version 7 (RFC 9562). The key "made" is needed only where the user has chosen the ID and the order matters. */
 #include "oncall/impl.h"
 
-#include "base/typed_time.h"
+#include "base/time_input.h"
 #include "oncall/read.h"
 #include "base/duration.h"
 #include "base/gotime.h"

@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "base/typed_time.h"
+#include "base/time_input.h"
 #include "base/yaml.h"
 #include "config/definitions/definitions.h"
 

@@ -8,7 +8,7 @@
 #ifndef KAP_ONCALL_SCHEDULE_H
 #define KAP_ONCALL_SCHEDULE_H
 
-#include "alerts/notify/steps.h"
+#include "alerts/notify/escalation_steps.h"
 #include "alerts/silences/time_window.h"
 
 enum {

@@ -321,7 +321,7 @@ enum kap_status kap_oncall_calendar(struct kap_oncall *o, struct kap_str schedul
 {
     if (!kap_id_valid(schedule))
         return kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(schedule));
-    struct kap_feed feed = kap_feed_begin(out, schedule, kap_clock_wall(o->opts.clock));
+    struct kap_calendar_feed feed = kap_feed_begin(out, schedule, kap_clock_wall(o->opts.clock));
     KAP_TRY(each_shift(o, schedule, feed.from_ns, feed.to_ns, kap_feed_add, &feed, err));
     kap_feed_end(&feed);
     return KAP_OK;

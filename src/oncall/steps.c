@@ -1,4 +1,4 @@
-/* The people whom the steps of a schedule name, for the alert table: see alerts/notify/steps.h. */
+/* The people whom the steps of a schedule name, for the alert table: see alerts/notify/escalation_steps.h. */
 #include "oncall/impl.h"
 
 #include "base/duration.h"

@@ -1,3 +1,3 @@
 subdir('catalog')
-subdir('delivery')
+subdir('replicated_log')
 subdir('members')

@@ -11,7 +11,7 @@
 #include "server/registry.h"
 #include "server/services.h"
 #include "alerts/handlers/handlers.h"
-#include "inputs/backfill/kept.h"
+#include "inputs/backfill/hour_cache.h"
 #include "lang/pipeline/handler.h"
 
 #include <sched.h>
@@ -144,7 +144,7 @@ static enum kap_status run(struct work *w, struct kap_error *err)
     if (st == KAP_OK)
         st = kap_backtest_run(&b, &result, err);
     if (folder)
-        kap_kept_limit(folder, cache_bytes);
+        kap_hour_cache_limit(folder, cache_bytes);
     kap_backtest_request_done(&own);
     if (st == KAP_OK)
         print(json_pack("{s:o}", "result", result));

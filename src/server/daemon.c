@@ -1,23 +1,23 @@
 #include "server/daemon_impl.h"
 #include "api/console/console.h"
 #include "base/activity.h"
-#include "base/blocked.h"
+#include "base/blocked_addresses.h"
 #include "base/mem.h"
 #include "base/memory_size.h"
 #include "base/shadow.h"
-#include "cluster/input/known.h"
+#include "cluster/input/dedup_window.h"
 #include "cluster/membership/cluster_api.h"
 #include "config/tls.h"
 #include "net/rpc/rpc.h"
 #include "server/backup.h"
 #include "server/kafka_inputs.h"
-#include "server/notify.h"
+#include "server/systemd_notify.h"
 #include "server/routes.h"
 #include "alerts/handlers/handlers.h"
 #include "server/import/shadow.h"
 #include "storage/damage.h"
 #include "storage/restore.h"
-#include "stream/engine/ordered.h"
+#include "stream/engine/ordered_input.h"
 #include "tasks/checkpoint.h"
 #include <malloc.h>
 #include <sys/resource.h>
@@ -62,8 +62,8 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     struct kap_cluster_options cluster = cluster_options(d);
     KAP_TRY(kap_cluster_recover(&cluster, has_lost_rows, err));
     d->has_lost_identity = cluster.has_lost_identity;
-    kap_daemon_begin(d, KAP_PART_TAKEOVER);
-    KAP_TRY(kap_takeover_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
+    kap_daemon_begin(d, KAP_PART_IMPORT);
+    KAP_TRY(kap_import_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
     kap_daemon_begin(d, KAP_PART_HISTORY);
     d->changes = kap_changes_new();
     const struct kap_history_listener listener = kap_daemon_history_listener(d);
@@ -98,7 +98,7 @@ static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
     const struct kap_cluster_io io = kap_daemon_cluster_io(d);
     kap_daemon_begin(d, KAP_PART_CLUSTER);
     KAP_TRY(kap_cluster_new(&cluster, &io, &d->cluster, err));
-    d->is_setting_up = kap_cluster_standing(d->cluster, NULL) != KAP_CLUSTER_WORKS;
+    d->is_setting_up = kap_cluster_readiness(d->cluster, NULL) != KAP_CLUSTER_WORKS;
     kap_daemon_begin(d, KAP_PART_PEERS);
     d->peers = kap_peers_new(d->loop, d->cluster);
     kap_daemon_begin(d, KAP_PART_CRASH_REPORTS);
@@ -124,10 +124,10 @@ static void room_at_influxdb(void *ctx)
     kap_engine_room(ctx);
 }
 
-static struct kap_once_call *begin_once(void *once, const struct kap_once_work *work, void (*is_ready)(void *arg),
-                                        void *arg)
+static struct kap_shared_call *begin_once(void *once, const struct kap_shared_call_spec *work,
+                                          void (*is_ready)(void *arg), void *arg)
 {
-    return kap_once_begin_work(once, work, is_ready, arg);
+    return kap_shared_call_begin(once, work, is_ready, arg);
 }
 
 static void store_events(void *daemon)
@@ -143,25 +143,25 @@ static void store_state(void *daemon, struct kap_str task)
 static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_config_cluster *cluster = kap_config_section(d->config, "cluster");
-    const struct kap_order_options order = { .self = d->identity.server_id,
-                                             .loop = d->loop,
-                                             .peers = d->peers,
-                                             .alerts = d->alerts,
-                                             .engine = d->engine,
-                                             .data_dir = d->data_dir,
-                                             .services = &d->services.api,
-                                             .log = d->input_log,
-                                             .standby = d->services.standby,
-                                             .median_clock = kap_cluster_get_median_clock(d->cluster),
-                                             .stores_responses = d->services.api.alerts_are_stored,
-                                             .task_redundancy = cluster->task_redundancy,
-                                             .definitions = d->definitions,
-                                             .clock = &kap_clock_system };
-    kap_daemon_begin(d, KAP_PART_ORDER);
-    KAP_TRY(kap_order_new(&order, &d->order, err));
+    const struct kap_cluster_input_options order = { .self = d->identity.server_id,
+                                                     .loop = d->loop,
+                                                     .peers = d->peers,
+                                                     .alerts = d->alerts,
+                                                     .engine = d->engine,
+                                                     .data_dir = d->data_dir,
+                                                     .services = &d->services.api,
+                                                     .log = d->input_log,
+                                                     .standby = d->services.standby,
+                                                     .median_clock = kap_cluster_get_median_clock(d->cluster),
+                                                     .stores_responses = d->services.api.alerts_are_stored,
+                                                     .task_redundancy = cluster->task_redundancy,
+                                                     .definitions = d->definitions,
+                                                     .clock = &kap_clock_system };
+    kap_daemon_begin(d, KAP_PART_CLUSTER_INPUT);
+    KAP_TRY(kap_cluster_input_new(&order, &d->order, err));
     d->services.order = d->order;
-    kap_daemon_begin(d, KAP_PART_ONCE);
-    d->once = kap_once_service_new(&(struct kap_once_service_options){ .self = d->identity.server_id,
+    kap_daemon_begin(d, KAP_PART_SHARED_CALLS);
+    d->once = kap_shared_calls_new(&(struct kap_shared_calls_options){ .self = d->identity.server_id,
                                                                        .loop = d->loop,
                                                                        .cluster = d->cluster,
                                                                        .peers = d->peers,
@@ -187,7 +187,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                          .peers = d->peers,
                                                          .influxdb = d->influxdb,
                                                          .clock = &kap_clock_system,
-                                                         .doubt_ns = KAP_KNOWN_NS };
+                                                         .doubt_ns = KAP_DEDUP_WINDOW_NS };
     kap_daemon_begin(d, KAP_PART_STANDBY);
     d->services.standby = kap_standby_service_new(&standby);
     kap_daemon_begin(d, KAP_PART_UDFS);
@@ -213,7 +213,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                            .clock = kap_cluster_get_median_clock(d->cluster),
                                            .zone = &kap_tz_local,
                                            .begin_once = begin_once,
-                                           .finish_once = kap_once_finish_work,
+                                           .finish_once = kap_shared_call_finish,
                                            .once_ctx = d->once,
                                            .store_events = store_events,
                                            .store_state = store_state,
@@ -227,21 +227,21 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
 static enum kap_status open_transfers(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_config_task *task = kap_config_section(d->config, "task");
-    struct kap_handover_options handover = { .self = d->identity.server_id,
-                                             .loop = d->loop,
-                                             .cluster = d->cluster,
-                                             .peers = d->peers,
-                                             .engine = d->engine,
-                                             .clock = &kap_clock_system,
-                                             .data_dir = d->data_dir,
-                                             .log = d->input_log,
-                                             .checkpoint_interval_ns = task->snapshot_interval_ns,
-                                             .feed = kap_order_feed(d->order) };
-    kap_daemon_handover_links(d, &handover);
-    kap_daemon_begin(d, KAP_PART_HANDOVER);
-    d->handover = kap_handover_new(&handover);
+    struct kap_transfer_options state_transfer = { .self = d->identity.server_id,
+                                                   .loop = d->loop,
+                                                   .cluster = d->cluster,
+                                                   .peers = d->peers,
+                                                   .engine = d->engine,
+                                                   .clock = &kap_clock_system,
+                                                   .data_dir = d->data_dir,
+                                                   .log = d->input_log,
+                                                   .checkpoint_interval_ns = task->snapshot_interval_ns,
+                                                   .feed = kap_cluster_input_feed(d->order) };
+    kap_daemon_transfer_links(d, &state_transfer);
+    kap_daemon_begin(d, KAP_PART_STATE_TRANSFER);
+    d->state_transfer = kap_transfer_new(&state_transfer);
     kap_daemon_begin(d, KAP_PART_PROXY);
-    d->proxy = kap_proxy_new(d->peers, d->handover);
+    d->proxy = kap_proxy_new(d->peers, d->state_transfer);
     return KAP_OK;
 }
 
@@ -277,7 +277,7 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_begin(d, KAP_PART_TASKS);
     KAP_TRY(kap_tasks_new(&tasks, &d->tasks, err));
     kap_daemon_begin(d, KAP_PART_TRANSFERS);
-    kap_handover_attach(d->handover, d->tasks);
+    kap_transfer_attach(d->state_transfer, d->tasks);
     const struct kap_config_replay *replay = kap_config_section(d->config, "replay");
     KAP_AUTO_FREE char *recordings = replay->dir.n ? kap_strndup(replay->dir.p, replay->dir.n)
                                                    : kap_asprintf("%s/replay", d->data_dir);
@@ -292,8 +292,8 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_begin(d, KAP_PART_REPLAYS);
     KAP_TRY(kap_replays_new(&replays, &d->replays, err));
     if (d->takeover)
-        kap_takeover_replays(d->takeover, d->replays);
-    kap_takeover_free(KAP_STEAL(d->takeover));
+        kap_import_replays(d->takeover, d->replays);
+    kap_import_free(KAP_STEAL(d->takeover));
     return KAP_OK;
 }
 
@@ -474,7 +474,7 @@ static void keep_mails(const struct kap_daemon *d)
     kap_mail_keep_in(folder, &env);
 }
 
-/* The tasks of a member get the points of the input log when they seek their state (cluster/transfer/handover.h). */
+/* The tasks of a member get the points of the input log when they seek their state (cluster/transfer/transfer.h). */
 static void start_tasks(struct kap_daemon *d)
 {
     const struct kap_config_task *task = kap_config_section(d->config, "task");
@@ -518,8 +518,8 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_begin(d, KAP_PART_LOCATOR);
     kap_history_locate(d->history, d->engine);
     start_tasks(d); /* before the server answers: what it takes in then is for them */
-    kap_handover_hold(d->handover);
-    KAP_TRY(kap_order_start(d->order, d->handover, err));
+    kap_transfer_hold(d->state_transfer);
+    KAP_TRY(kap_cluster_input_start(d->order, d->state_transfer, err));
     if (kap_httpd_start(d->httpd, err) != KAP_OK)
         return kap_wrap(err, "[http] bind-address");
     kap_cluster_start(d->cluster);
@@ -533,7 +533,7 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     kap_monitor_start(d->monitor);
     kap_daemon_begin(d, KAP_PART_HEARTBEAT);
     KAP_TRY(kap_heartbeat_new(&d->api, d->once, &d->heartbeat, err));
-    KAP_TRY(kap_handover_start(d->handover, err));
+    KAP_TRY(kap_transfer_start(d->state_transfer, err));
     kap_daemon_begin(d, KAP_PART_INPUTS);
     KAP_TRY(start_inputs(d, err));
     kap_daemon_set_up(d);
@@ -579,7 +579,7 @@ enum kap_status kap_daemon_import(const struct kap_config *config, const char *f
     struct kap_identity identity;
     const char *data_dir;
     KAP_TRY(lock_folder(config, &data_dir, &identity, err));
-    const enum kap_status st = kap_takeover_ask(config, data_dir, file, err);
+    const enum kap_status st = kap_import_ask(config, data_dir, file, err);
     kap_identity_close(&identity);
     return st;
 }

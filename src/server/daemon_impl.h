@@ -20,20 +20,20 @@
 #include "server/daemon.h"
 #include "cluster/membership/definitions.h"
 #include "storage/disk.h"
-#include "cluster/input/order.h"
-#include "cluster/transfer/handover.h"
+#include "cluster/input/cluster_input.h"
+#include "cluster/transfer/transfer.h"
 #include "server/input_log.h"
 #include "server/inputs.h"
 #include "base/timer.h"
 #include "cluster/membership/peers.h"
 #include "api/v1/proxy_rpc.h"
 #include "server/services.h"
-#include "cluster/once/once.h"
-#include "cluster/once/standby.h"
+#include "cluster/side_effects/shared_calls.h"
+#include "cluster/side_effects/standby.h"
 #include "server/stats.h"
 #include "server/monitor/heartbeat.h"
 #include "server/monitor/monitor.h"
-#include "server/import/takeover.h"
+#include "server/import/import.h"
 #include "stream/engine/trimmer.h"
 #include "server/udf.h"
 #include "oncall/oncall.h"
@@ -73,16 +73,16 @@ enum kap_part {
     KAP_PART_POINT_RATE,
     KAP_PART_DISK,
     KAP_PART_ENGINE,
-    KAP_PART_ORDER,
+    KAP_PART_CLUSTER_INPUT,
     KAP_PART_HANDLERS,
-    KAP_PART_HANDOVER,
+    KAP_PART_STATE_TRANSFER,
     KAP_PART_HEARTBEAT,
     KAP_PART_HTTP,
     KAP_PART_INFLUXDB,
     KAP_PART_INPUTS,
     KAP_PART_INPUT_LOG,
     KAP_PART_LOCATOR,
-    KAP_PART_ONCE,
+    KAP_PART_SHARED_CALLS,
     KAP_PART_ON_CALL,
     KAP_PART_OUTPUTS,
     KAP_PART_OVERRIDES,
@@ -95,7 +95,7 @@ enum kap_part {
     KAP_PART_SILENCES,
     KAP_PART_STANDBY,
     KAP_PART_STATS,
-    KAP_PART_TAKEOVER,
+    KAP_PART_IMPORT,
     KAP_PART_TASKS,
     KAP_PART_MONITOR,
     KAP_PART_TRANSFERS,
@@ -119,7 +119,7 @@ struct kap_daemon {
     struct kap_watchdog *watchdog;
     struct kap_crashes *crashes;
     struct kap_kills *kills;
-    struct kap_takeover *takeover;
+    struct kap_import *takeover;
     struct kap_history *history;
     struct kap_changes *changes;
     struct kap_point_rate *point_rate;
@@ -132,9 +132,9 @@ struct kap_daemon {
     struct kap_overrides *overrides;
     struct kap_cluster *cluster;
     struct kap_peers *peers;
-    struct kap_once_service *once;
-    struct kap_handover *handover;
-    struct kap_order *order;
+    struct kap_shared_calls *once;
+    struct kap_transfer *state_transfer;
+    struct kap_cluster_input *order;
     struct kap_proxy *proxy;
     struct kap_outputs *outputs;
     struct kap_influxdb *influxdb;
@@ -182,7 +182,7 @@ struct kap_daemon {
 void kap_daemon_begin(struct kap_daemon *d, enum kap_part part);
 void kap_daemon_end_parts(struct kap_daemon *d); /* after the loop has ended, or instead of running it */
 struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d);
-void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options *ret);
+void kap_daemon_transfer_links(struct kap_daemon *d, struct kap_transfer_options *ret);
 void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);
 /* For kap_overrides_options.changed and kap_api.more_stats. */
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);

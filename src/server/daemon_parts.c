@@ -20,7 +20,8 @@ void kap_daemon_begin(struct kap_daemon *d, enum kap_part part)
 
 static void stop_http(struct kap_daemon *d)
 {
-    kap_order_refuse(d->order); /* After a start that has failed, the loop would never answer the writes that wait. */
+    kap_cluster_input_refuse(
+        d->order); /* After a start that has failed, the loop would never answer the writes that wait. */
     kap_httpd_free(d->httpd);
     kap_auth_free(d->auth);
     kap_origins_free(d->origins);
@@ -76,11 +77,11 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_HANDLERS: kap_topic_handlers_free(d->handlers); break;
     case KAP_PART_REPLAYS: kap_replays_free(d->replays); break;
     case KAP_PART_TRANSFERS:
-        kap_handover_stop(d->handover);
-        kap_order_stop(d->order);
+        kap_transfer_stop(d->state_transfer);
+        kap_cluster_input_stop(d->order);
         break;
     case KAP_PART_TASKS: stop_tasks(d); break;
-    case KAP_PART_HANDOVER: kap_handover_free(d->handover); break;
+    case KAP_PART_STATE_TRANSFER: kap_transfer_free(d->state_transfer); break;
     case KAP_PART_BATCHES: kap_batches_free(d->batches); break;
     case KAP_PART_ENGINE: stop_engine(d); break;
     case KAP_PART_INPUT_LOG: kap_input_log_close(d->input_log); break;
@@ -100,7 +101,7 @@ static void close_part(struct kap_daemon *d, enum kap_part part)
         for (size_t i = 0; i < d->nsignals; i++)
             uv_close((uv_handle_t *)&d->signals[i], NULL);
         break;
-    case KAP_PART_ORDER: kap_order_close(d->order); break;
+    case KAP_PART_CLUSTER_INPUT: kap_cluster_input_close(d->order); break;
     case KAP_PART_ALERTS: kap_alerts_close(d->alerts); break;
     case KAP_PART_CRASH_REPORTS: kap_crashes_close(d->crashes); break;
     case KAP_PART_CLUSTER:
@@ -118,8 +119,8 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_DISK: kap_disk_free(d->disk); break;
     case KAP_PART_ON_CALL: kap_oncall_free(d->oncall); break;
     case KAP_PART_PROXY: kap_proxy_free(d->proxy); break;
-    case KAP_PART_ORDER: kap_order_free(d->order); break;
-    case KAP_PART_ONCE: kap_once_service_free(d->once); break;
+    case KAP_PART_CLUSTER_INPUT: kap_cluster_input_free(d->order); break;
+    case KAP_PART_SHARED_CALLS: kap_shared_calls_free(d->once); break;
     case KAP_PART_STANDBY: kap_standby_service_free(d->services.standby); break;
     case KAP_PART_ALERTS:
         kap_alerts_free(d->alerts);
@@ -136,7 +137,7 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
         kap_history_free(d->history);
         kap_changes_free(d->changes);
         break;
-    case KAP_PART_TAKEOVER: kap_takeover_free(d->takeover); break;
+    case KAP_PART_IMPORT: kap_import_free(d->takeover); break;
     case KAP_PART_CRASHES: kap_crashes_free(d->crashes); break;
     case KAP_PART_TRIMMER: kap_trimmer_free(d->trimmer); break;
     case KAP_PART_WATCHDOG: kap_watchdog_free(d->watchdog); break;

@@ -45,7 +45,7 @@ static size_t load_directory(const struct kap_load_options *options)
 static int64_t run(void *ctx)
 {
     struct kap_daemon *d = ctx;
-    if (kap_cluster_standing(d->cluster, NULL) != KAP_CLUSTER_WORKS)
+    if (kap_cluster_readiness(d->cluster, NULL) != KAP_CLUSTER_WORKS)
         return KAP_TIMER_IDLE; /* until kap_daemon_began_work() */
     const bool is_start = !atomic_exchange(&d->has_loaded, true);
     const struct kap_config_load *load = kap_config_section(d->config, "load");
@@ -70,7 +70,7 @@ static int64_t run(void *ctx)
 static int64_t reload_sideloads(void *daemon)
 {
     struct kap_error err;
-    if (kap_order_reload_sideloads(((struct kap_daemon *)daemon)->order, &err) != KAP_OK)
+    if (kap_cluster_input_reload_sideloads(((struct kap_daemon *)daemon)->order, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "run", "the sources of sideload were not all reloaded", kap_kv_s("err", err.msg));
     return KAP_TIMER_IDLE;
 }

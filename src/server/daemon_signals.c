@@ -1,6 +1,6 @@
 /* Signals: SIGHUP reads the configuration again, SIGTERM and SIGINT stop the server (daemon_stop.c). */
 #include "server/daemon_impl.h"
-#include "server/notify.h"
+#include "server/systemd_notify.h"
 #include <signal.h>
 #include <unistd.h>
 

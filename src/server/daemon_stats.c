@@ -29,8 +29,8 @@ void kap_daemon_stats(void *ctx, struct kap_stat_writer *w)
 {
     struct kap_daemon *d = ctx;
     kap_cluster_stats(d->cluster, w);
-    kap_handover_write_stats(d->handover, w);
-    kap_order_stats(d->order, w);
+    kap_transfer_write_stats(d->state_transfer, w);
+    kap_cluster_input_stats(d->order, w);
     kap_alerts_stats(d->alerts, w);
     kap_daemon_input_log_stats(d->input_log, w);
     kap_disk_stats(d->disk, w);

@@ -62,7 +62,7 @@ static void stop_input(struct kap_daemon *d)
 {
     const struct kap_config_http *http = kap_config_section(d->config, "http");
     kap_daemon_stop_step(d, "other members to take the tasks");
-    kap_handover_leave(d->handover, LEAVE_NS);
+    kap_transfer_leave(d->state_transfer, LEAVE_NS);
     kap_daemon_stop_step(d, "requests of other members");
     kap_proxy_stop(d->proxy);
     kap_daemon_stop_step(d, "listeners, scrapers and subscriptions");
@@ -80,8 +80,8 @@ static void stop_input(struct kap_daemon *d)
     kap_daemon_stop_step(d, "recordings and replays");
     kap_replays_free(KAP_STEAL(d->replays)); /* their events need the loop */
     kap_daemon_stop_step(d, "state transfers and the input of the cluster");
-    kap_handover_stop(d->handover);
-    kap_order_stop(d->order);
+    kap_transfer_stop(d->state_transfer);
+    kap_cluster_input_stop(d->order);
 }
 
 /* Not on the loop: what it waits for may need the loop. */
@@ -94,7 +94,7 @@ static int64_t stop_in_order(void *arg)
     if (kap_tasks_stop(d->tasks) && d->input_log)
         kap_input_log_note_stop(d->input_log);
     kap_standby_service_stop(d->services.standby);
-    kap_handover_keep(d->handover);
+    kap_transfer_keep(d->state_transfer);
     atomic_store(&d->stop.stage, KAP_STOP_TASKS_STORED);
     kap_daemon_stop_step(d, "changes of tasks and copies of checkpoints");
     kap_tasks_end(d->tasks);
@@ -103,7 +103,7 @@ static int64_t stop_in_order(void *arg)
     kap_daemon_stop_step(d, "the audit and calls of other members");
     kap_records_stop(d->records);
     kap_peers_stop(d->peers);
-    kap_handover_end_giving(d->handover);
+    kap_transfer_end_giving(d->state_transfer);
     kap_daemon_stop_step(d, "deliveries in progress");
     kap_loop_post(d->loop, drain, d);
     return KAP_TIMER_IDLE;
@@ -192,7 +192,7 @@ static void on_overdue(void *ctx)
     if (atomic_load(&d->stop.stage) >= KAP_STOP_OUTBOX_STORED) /* The loop has ended, and parts are being freed. */
         return;
     kap_udfs_shorten_timeouts(d->udfs);
-    kap_order_refuse(d->order);
+    kap_cluster_input_refuse(d->order);
     kap_alerts_store(d->alerts); /* This also releases tasks that wait for the outbox. */
 }
 

@@ -14,7 +14,7 @@
 #include "inputs/listeners/tcp.h"
 #include "config/definitions/overrides.h"
 #include "config/definitions/users.h"
-#include "cluster/once/once.h"
+#include "cluster/side_effects/shared_calls.h"
 
 enum { DATAGRAMS = 1000 }; /* of Graphite and collectd that may wait */
 
@@ -226,17 +226,17 @@ static enum kap_status open_opentsdb(struct kap_inputs *in, struct kap_error *er
 
 static bool is_first(void *ctx, struct kap_str url)
 {
-    return kap_once_service_is_first(((const struct kap_inputs *)ctx)->opt.once, url);
+    return kap_shared_calls_is_first(((const struct kap_inputs *)ctx)->opt.once, url);
 }
 
 static bool has_members(void *order)
 {
-    return kap_order_has_members(order);
+    return kap_cluster_input_has_members(order);
 }
 
 static enum kap_status send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err)
 {
-    return kap_order_send_lines(order, w, may_wait, err);
+    return kap_cluster_input_send_lines(order, w, may_wait, err);
 }
 
 static enum kap_status open_inputs(struct kap_inputs *in, struct kap_error *err)

@@ -9,14 +9,14 @@
 
 struct kap_inputs;
 struct kap_users;
-struct kap_once_service;
+struct kap_shared_calls;
 
 struct kap_inputs_options {
     const struct kap_config *config; /* of the start: what listens */
     struct kap_overrides *overrides;
     struct kap_engine *engine;
-    struct kap_order *order;
-    struct kap_once_service *once;
+    struct kap_cluster_input *order;
+    struct kap_shared_calls *once;
     struct kap_cluster *cluster;
     struct kap_users *users; /* NULL: no tokens are needed */
     struct kap_str hostname, default_rp;

@@ -9,7 +9,7 @@
 #include "config/section_input.h"
 #include "inputs/kafka/reader.h"
 #include "stream/engine/messages.h"
-#include "stream/engine/notices.h"
+#include "stream/engine/control_entries.h"
 
 static enum kap_status check_input(const struct kap_config *config, const struct kap_kafka_input_config *all, size_t i,
                                    struct kap_error *err)
@@ -54,8 +54,8 @@ struct kap_kafka_inputs {
 static bool is_leading(void *inputs)
 {
     const struct kap_inputs_options *o = ((const struct kap_kafka_inputs *)inputs)->opt;
-    return *o->has_set_up && kap_cluster_standing(o->cluster, NULL) == KAP_CLUSTER_WORKS &&
-           kap_order_is_leading(o->order);
+    return *o->has_set_up && kap_cluster_readiness(o->cluster, NULL) == KAP_CLUSTER_WORKS &&
+           kap_cluster_input_is_leading(o->order);
 }
 
 struct result {
@@ -75,15 +75,16 @@ static void set_result(void *result, enum kap_status status, const char *why)
 static enum kap_status send_points(void *inputs, struct kap_input *in, struct kap_str bookmark, uint64_t identity,
                                    struct kap_error *err)
 {
-    struct kap_order *order = ((const struct kap_kafka_inputs *)inputs)->opt->order;
-    if (!kap_order_has_members(order)) {
+    struct kap_cluster_input *order = ((const struct kap_kafka_inputs *)inputs)->opt->order;
+    if (!kap_cluster_input_has_members(order)) {
         kap_input_set_bookmark(in, bookmark);
         kap_input_apply_alone(in);
         return KAP_OK;
     }
     struct result r = { .status = KAP_OK };
     sem_init(&r.is_known, 0, 0);
-    kap_order_send_messages(order, in, &(struct kap_order_messages){ bookmark, identity }, set_result, &r);
+    kap_cluster_input_send_messages(order, in, &(struct kap_cluster_input_messages){ bookmark, identity }, set_result,
+                                    &r);
     kap_sem_wait(&r.is_known);
     sem_destroy(&r.is_known);
     return r.status == KAP_OK ? KAP_OK : kap_fail(err, r.status, "%s", r.why);

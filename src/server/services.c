@@ -3,7 +3,7 @@
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/http_client.h"
-#include "cluster/once/standby.h"
+#include "cluster/side_effects/standby.h"
 #include "alerts/notify/httppost.h"
 #include "alerts/state/evaluators.h"
 #include "base/activity.h"
@@ -18,7 +18,7 @@
 
 #define REQUEST_MARGIN_NS (2 * INT64_C(1000000000)) /* for its answer to become known */
 
-static bool alert_restore(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret)
+static bool alert_restore(void *ctx, const struct kap_alert_lookup *who, struct kap_event_state *ret)
 {
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
@@ -37,7 +37,7 @@ static bool alert_is_inhibited(void *ctx, const struct kap_event *ev)
     return kap_topics_is_inhibited(kap_alerts_topics(s->alerts), ev);
 }
 
-static void alert_end_group(void *ctx, const struct kap_alert_of *who, int64_t last_ns)
+static void alert_end_group(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns)
 {
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
@@ -87,7 +87,7 @@ static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_
     const struct kap_daemon_services *s = ctx;
     kap_topics_close(kap_alerts_topics(s->alerts), topic);
     kap_alerts_forget_runs(s->alerts, topic,
-                           kap_order_has_members(s->order) ? KAP_TOPIC_CLOSED : KAP_TOPIC_CLOSED_ALONE);
+                           kap_cluster_input_has_members(s->order) ? KAP_TOPIC_CLOSED : KAP_TOPIC_CLOSED_ALONE);
 }
 
 static void alert_forget(void *ctx, struct kap_str topic)
@@ -115,14 +115,14 @@ static enum kap_status loopback(void *ctx, const struct kap_point *p, const stru
                                 struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
-    if (!kap_order_has_members(s->order))
+    if (!kap_cluster_input_has_members(s->order))
         return kap_engine_loop(s->engine, p, err);
     KAP_AUTO_BUF struct kap_buf line = { 0 };
     kap_line_write(&line, p, 1);
     const struct kap_write w = {
         .db = kap_sym_str(p->db), .rp = kap_sym_str(p->rp), .body = kap_buf_str(&line), .is_own = true, .loop = origin
     };
-    return kap_order_send_lines(s->order, &w, false, err);
+    return kap_cluster_input_send_lines(s->order, &w, false, err);
 }
 
 static void http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
@@ -142,7 +142,7 @@ struct request {
     bool was_sent;
 };
 
-static bool make_request(void *ctx, struct kap_once_result *ret)
+static bool make_request(void *ctx, struct kap_shared_call_result *ret)
 {
     struct request *r = ctx;
     if (!r->standby || kap_standby_service_clear_request(r->standby, r->req)) {
@@ -164,9 +164,10 @@ static bool make_request(void *ctx, struct kap_once_result *ret)
     return !r->reply->is_cancelled;
 }
 
-static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret)
+static enum kap_shared_call_outcome run_once(void *ctx, const struct kap_shared_call_spec *work,
+                                             struct kap_shared_call_result *ret)
 {
-    return kap_once_run_work(((const struct kap_daemon_services *)ctx)->once, work, ret);
+    return kap_shared_call_run(((const struct kap_daemon_services *)ctx)->once, work, ret);
 }
 
 /* The name of a request lacks the body, so that a task which has lost state still finds the responses to its requests. Requests with
@@ -176,26 +177,27 @@ static void http_once(void *ctx, const struct kap_request_origin *origin, const 
 {
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf name = { 0 };
-    struct kap_once_result result = { 0 };
+    struct kap_shared_call_result result = { 0 };
     struct request r = { req, ret, arena, s->standby, .digest = (int64_t)(kap_str_hash(req->body) >> 17) << 16 };
     kap_buf_add(&name, origin->name);
     kap_buf_addc(&name, '\0');
     kap_buf_add(&name, req->url);
-    const struct kap_once_work work = { .task = origin->task,
-                                        .name = kap_buf_str(&name),
-                                        .most_ns = (req->timeout_ns ? req->timeout_ns : KAP_HTTP_TIMEOUT_NS) +
-                                                   REQUEST_MARGIN_NS,
-                                        .cancel = req->cancel,
-                                        .run = make_request,
-                                        .ctx = &r,
-                                        .caller = origin->caller };
-    enum kap_once_end end;
+    const struct kap_shared_call_spec work = { .task = origin->task,
+                                               .name = kap_buf_str(&name),
+                                               .most_ns = (req->timeout_ns ? req->timeout_ns : KAP_HTTP_TIMEOUT_NS) +
+                                                          REQUEST_MARGIN_NS,
+                                               .cancel = req->cancel,
+                                               .run = make_request,
+                                               .ctx = &r,
+                                               .caller = origin->caller };
+    enum kap_shared_call_outcome end;
     do {
-        end = kap_once_run_work(s->once, &work, &result);
+        end = kap_shared_call_run(s->once, &work, &result);
         kap_buf_done(&result.data);
-    } while (end == KAP_ONCE_KNOWN && (result.code & ~STATUS_MASK) != r.digest && !r.was_sent);
-    ret->is_cancelled |= end == KAP_ONCE_CANCELLED;
-    if (end == KAP_ONCE_KNOWN) /* Members share only the status, so the cause of a failure is that of an own attempt. */
+    } while (end == KAP_SHARED_CALL_KNOWN && (result.code & ~STATUS_MASK) != r.digest && !r.was_sent);
+    ret->is_cancelled |= end == KAP_SHARED_CALL_CANCELLED;
+    if (end ==
+        KAP_SHARED_CALL_KNOWN) /* Members share only the status, so the cause of a failure is that of an own attempt. */
         *ret = (struct kap_http_reply){ .status = (int)(result.code & STATUS_MASK),
                                         .body = KAP_STR("the log of another member has the response"),
                                         .error = r.was_sent ? ret->error : NULL };
@@ -251,13 +253,13 @@ static enum kap_status scale_check(void *ctx, const char *service, struct kap_st
     return kap_scaling_check(kap_overrides_config(s->overrides), service, cluster, err);
 }
 
-static enum kap_status scale_get(void *ctx, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+static enum kap_status scale_get(void *ctx, const struct kap_scale_target *what, int64_t *ret, struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
     return kap_scaling_get(kap_overrides_config(s->overrides), what, ret, err);
 }
 
-static enum kap_status scale_set(void *ctx, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
+static enum kap_status scale_set(void *ctx, const struct kap_scale_target *what, int64_t copies, struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
     return kap_scaling_set(kap_overrides_config(s->overrides), what, copies, err);

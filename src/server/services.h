@@ -4,7 +4,7 @@
 #define KAP_SERVER_SERVICES_H
 
 #include "cluster/alerts/alerts.h"
-#include "cluster/once/once.h"
+#include "cluster/side_effects/shared_calls.h"
 #include "cluster/membership/cluster.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/outputs.h"
@@ -15,11 +15,11 @@ struct kap_daemon_services {
     struct kap_alerts *alerts;
     struct kap_outputs *outputs;
     struct kap_influxdb *influxdb;
-    struct kap_engine *engine; /* set once it exists */
-    struct kap_order *order;   /* of the cluster; likewise */
+    struct kap_engine *engine;       /* set once it exists */
+    struct kap_cluster_input *order; /* of the cluster; likewise */
     struct kap_overrides *overrides;
     struct kap_cluster *cluster;
-    struct kap_once_service *once;       /* what the replicas of a task do once */
+    struct kap_shared_calls *once;       /* what the replicas of a task do once */
     struct kap_standby_service *standby; /* NULL: this member writes to InfluxDB whatever its tasks make */
 };
 

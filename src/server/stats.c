@@ -23,7 +23,7 @@ static enum kap_status write_in_cluster(const struct kap_api *api, const struct 
     struct kap_input *in = NULL;
     size_t n;
     if (is_read)
-        return kap_order_send_lines(api->order, w, false, err);
+        return kap_cluster_input_send_lines(api->order, w, false, err);
     const enum kap_status st = kap_engine_parse(api->engine, w, &in, &n, err);
     kap_input_free(in);
     return st;
@@ -33,7 +33,7 @@ static void write_all(const struct kap_stats_service *s, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct kap_error err;
-    const bool has_members = kap_order_has_members(s->api->order);
+    const bool has_members = kap_cluster_input_has_members(s->api->order);
     const bool is_read = !has_members || kap_tasks_use_database(s->api->tasks, s->config->database);
     kap_api_stats_lines(s->api, s->httpd, now_ns, !is_read, &lines);
     const struct kap_write w = { .db = s->config->database,

@@ -23,7 +23,7 @@ struct stored {
  * together stand together, and no index is needed. Where an event stands is known in memory. A mark whose event is not known
  * has a place of its own. */
 struct kap_alert_db {
-    struct kap_behind *db;
+    struct kap_write_behind *db;
     struct kap_map *events; /* key -> struct stored */
     int64_t last_place;
 };
@@ -104,7 +104,7 @@ static const struct kap_db_schema schema = {
 
 static void run(struct kap_alert_db *db, const struct kap_db_step *steps, size_t n)
 {
-    kap_behind_run(db->db, &(struct kap_db_operation){ .steps = steps, .n = n });
+    kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = steps, .n = n });
 }
 
 static struct kap_str key_bytes(const struct kap_alert_key *key)
@@ -150,27 +150,27 @@ static bool load_last_mark(void *ctx, struct sqlite3_stmt *st)
 
 static enum kap_status load_places(struct kap_alert_db *db, struct kap_error *err)
 {
-    KAP_TRY(kap_db_read(kap_behind_db(db->db),
+    KAP_TRY(kap_db_read(kap_write_behind_db(db->db),
                         "SELECT place, hi, lo,"
                         " (SELECT ifnull(max(seq) % 256 + 1, 0) FROM mark WHERE seq"
                         " BETWEEN place * 256 AND place * 256 + 255)"
                         " FROM event ORDER BY place",
                         NULL, 0, load_place, db, err));
-    return kap_db_read(kap_behind_db(db->db), "SELECT ifnull(max(seq), 0) / 256 FROM mark", NULL, 0, load_last_mark, db,
-                       err);
+    return kap_db_read(kap_write_behind_db(db->db), "SELECT ifnull(max(seq), 0) / 256 FROM mark", NULL, 0,
+                       load_last_mark, db, err);
 }
 
 enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **ret, struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("alert.db") });
     KAP_AUTO_FREE char *path = kap_asprintf("%s/alert.db", data_dir);
-    struct kap_behind *db = NULL;
+    struct kap_write_behind *db = NULL;
     const unsigned reports = kap_damage_count();
     KAP_TRY(kap_db_repair(path, &schema,
                           "these were states of alerts, pending notifications or dead letters. A member of a cluster "
                           "takes the first two from the others",
                           NULL, err));
-    KAP_TRY(kap_behind_open(path, &schema, (struct kap_behind_times){ LINGER_NS, APPLY_NS }, &db, err));
+    KAP_TRY(kap_write_behind_open(path, &schema, (struct kap_write_behind_times){ LINGER_NS, APPLY_NS }, &db, err));
     struct kap_alert_db *a = KAP_NEW(struct kap_alert_db);
     a->db = db;
     a->events = kap_map_new();
@@ -191,7 +191,7 @@ void kap_alert_db_close(struct kap_alert_db *db)
 {
     if (!db)
         return;
-    kap_behind_close(db->db);
+    kap_write_behind_close(db->db);
     size_t i = 0;
     void *stored;
     while (kap_map_next(db->events, &i, NULL, &stored))
@@ -274,21 +274,21 @@ static bool load_dead(void *ctx, struct sqlite3_stmt *st)
 
 static enum kap_status load_all(struct kap_alert_db *db, struct load *l, struct kap_error *err)
 {
-    KAP_TRY(kap_db_read(kap_behind_db(db->db), "SELECT hi, lo, handler FROM mark ORDER BY seq", NULL, 0, load_mark, l,
-                        err));
-    KAP_TRY(kap_db_read(kap_behind_db(db->db), "SELECT hi, lo, meta, blob, handlers FROM event ORDER BY place", NULL, 0,
-                        load_event, l, err));
-    KAP_TRY(kap_db_read(kap_behind_db(db->db), "SELECT topic, id, stamp, blob FROM state ORDER BY topic, id", NULL, 0,
-                        load_state, l, err));
-    return kap_db_read(kap_behind_db(db->db), "SELECT id, time, handler, error, blob FROM dead ORDER BY id", NULL, 0,
-                       load_dead, l, err);
+    KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT hi, lo, handler FROM mark ORDER BY seq", NULL, 0,
+                        load_mark, l, err));
+    KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT hi, lo, meta, blob, handlers FROM event ORDER BY place",
+                        NULL, 0, load_event, l, err));
+    KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT topic, id, stamp, blob FROM state ORDER BY topic, id",
+                        NULL, 0, load_state, l, err));
+    return kap_db_read(kap_write_behind_db(db->db), "SELECT id, time, handler, error, blob FROM dead ORDER BY id", NULL,
+                       0, load_dead, l, err);
 }
 
 enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_alert_db_loader *loader,
                                   struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("alert.db") });
-    KAP_TRY(kap_behind_settle(db->db, err));
+    KAP_TRY(kap_write_behind_settle(db->db, err));
     struct load l = { .to = loader, .done = kap_map_new() };
     const enum kap_status status = load_all(db, &l, err);
     kap_map_free(l.done);
@@ -312,7 +312,7 @@ static struct kap_str name_of(const struct number_name *name)
 /* True: it does not come to the file. */
 static bool take_back(struct kap_alert_db *db, char kind, int64_t number)
 {
-    return kap_behind_take_back(db->db, name_of(&(struct number_name){ kind, number }));
+    return kap_write_behind_take_back(db->db, name_of(&(struct number_name){ kind, number }));
 }
 
 void kap_alert_db_put_event(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
@@ -337,7 +337,7 @@ void kap_alert_db_put_event(struct kap_alert_db *db, struct kap_alert_key key, s
     const struct kap_db_operation put = {
         .steps = &step, .n = 1, .name = name_of(&name), .done = done, .ctx = ctx, .token = token
     };
-    s->has_row |= !kap_behind_run(db->db, &put) && !is_new;
+    s->has_row |= !kap_write_behind_run(db->db, &put) && !is_new;
 }
 
 /* Number of the next mark of the event. */
@@ -357,9 +357,9 @@ void kap_alert_db_done(struct kap_alert_db *db, struct kap_alert_key key, struct
                                          kap_db_text(handler), kap_db_int(wall_ns) };
     const struct kap_db_step step = { PUT_MARK, 5, mark };
     const struct number_name name = { 'm', number };
-    kap_behind_run(db->db,
-                   &(struct kap_db_operation){
-                       .steps = &step, .n = 1, .name = name_of(&name), .done = done, .ctx = ctx, .token = token });
+    kap_write_behind_run(
+        db->db, &(struct kap_db_operation){
+                    .steps = &step, .n = 1, .name = name_of(&name), .done = done, .ctx = ctx, .token = token });
 }
 
 /* Owned; NULL: there is none. */
@@ -403,7 +403,7 @@ static void run_named(struct kap_alert_db *db, const struct kap_db_step *step, s
     kap_buf_add(&name, topic);
     kap_buf_addc(&name, '\0');
     kap_buf_add(&name, id);
-    kap_behind_run(db->db, &(struct kap_db_operation){ .steps = step, .n = 1, .name = kap_buf_str(&name) });
+    kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = step, .n = 1, .name = kap_buf_str(&name) });
 }
 
 void kap_alert_db_put_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id, uint64_t stamp,
@@ -451,8 +451,9 @@ enum kap_status kap_alert_db_dead_blob(struct kap_alert_db *db, uint64_t id, str
 {
     const struct kap_db_value value = kap_db_int((int64_t)id);
     const size_t before = ret->n;
-    KAP_TRY(kap_behind_settle(db->db, err));
-    KAP_TRY(kap_db_read(kap_behind_db(db->db), "SELECT blob FROM dead WHERE id = ?", &value, 1, take_blob, ret, err));
+    KAP_TRY(kap_write_behind_settle(db->db, err));
+    KAP_TRY(
+        kap_db_read(kap_write_behind_db(db->db), "SELECT blob FROM dead WHERE id = ?", &value, 1, take_blob, ret, err));
     if (ret->n == before)
         return kap_fail(err, KAP_ENOTFOUND, "dead letter %llu is not in the store", (unsigned long long)id);
     return KAP_OK;
@@ -460,20 +461,20 @@ enum kap_status kap_alert_db_dead_blob(struct kap_alert_db *db, uint64_t id, str
 
 enum kap_status kap_alert_db_flush(struct kap_alert_db *db, struct kap_error *err)
 {
-    return kap_behind_flush(db->db, err);
+    return kap_write_behind_flush(db->db, err);
 }
 
 bool kap_alert_db_failing(const struct kap_alert_db *db)
 {
-    return kap_behind_failing(db->db);
+    return kap_write_behind_failing(db->db);
 }
 
 bool kap_alert_db_has_queued(struct kap_alert_db *db)
 {
-    return kap_behind_has_queued(db->db);
+    return kap_lagging_task_has_queued(db->db);
 }
 
 double kap_alert_db_fill(const struct kap_alert_db *db)
 {
-    return kap_behind_fill(db->db);
+    return kap_write_behind_fill(db->db);
 }

@@ -1,6 +1,6 @@
 /* Outbox and topic states on disk: alert.db in the data directory. An event is stored once; pending
- * deliveries refer to it, and marks tell which of them are done. Mirrors struct kap_delivery_store of
- * protocol/delivery/delivery.h, without knowing it. See write_behind.h for durability and failure.
+ * deliveries refer to it, and marks tell which of them are done. Mirrors struct kap_replog_store of
+ * protocol/replicated_log/replog.h, without knowing it. See write_behind.h for durability and failure.
  * Threads: one at a time, callbacks see there. */
 #ifndef KAP_STORAGE_ALERT_DB_H
 #define KAP_STORAGE_ALERT_DB_H
@@ -56,9 +56,9 @@ enum kap_status kap_alert_db_dead_blob(struct kap_alert_db *db, uint64_t id, str
                                        struct kap_error *err);
 /* Waits until everything so far is durable. */
 enum kap_status kap_alert_db_flush(struct kap_alert_db *db, struct kap_error *err);
-/* Nothing can be written at present, see kap_behind_failing(). */
+/* Nothing can be written at present, see kap_write_behind_failing(). */
 bool kap_alert_db_failing(const struct kap_alert_db *db);
-bool kap_alert_db_has_queued(struct kap_alert_db *db);   /* see kap_behind_has_queued() */
-double kap_alert_db_fill(const struct kap_alert_db *db); /* see kap_behind_fill() */
+bool kap_alert_db_has_queued(struct kap_alert_db *db);   /* see kap_lagging_task_has_queued() */
+double kap_alert_db_fill(const struct kap_alert_db *db); /* see kap_write_behind_fill() */
 
 #endif

@@ -126,7 +126,7 @@ static void prepare_tables(struct rebuild *r)
     sqlite3_finalize(st);
 }
 
-static void insert(void *ctx, const struct kap_salvaged *found)
+static void insert(void *ctx, const struct kap_salvaged_record *found)
 {
     struct rebuild *r = ctx;
     for (const struct table *t = r->tables; t < r->tables + r->ntables && r->code == SQLITE_OK; t++) {

@@ -269,7 +269,7 @@ static bool read_value(uint64_t type, struct bytes *body, struct kap_db_value *r
     return true;
 }
 
-static bool read_record(struct kap_str payload, struct kap_salvaged *ret)
+static bool read_record(struct kap_str payload, struct kap_salvaged_record *ret)
 {
     const uint8_t *start = (const uint8_t *)payload.p;
     struct bytes types = { .p = start, .end = start + payload.n };
@@ -293,7 +293,8 @@ static size_t local_bytes(uint64_t n, bool has_rowid)
     return rest <= most ? rest : least;
 }
 
-static bool read_cell(const struct image *im, struct bytes cell, struct kap_buf *payload, struct kap_salvaged *ret)
+static bool read_cell(const struct image *im, struct bytes cell, struct kap_buf *payload,
+                      struct kap_salvaged_record *ret)
 {
     const uint64_t n = get_varint(&cell);
     ret->rowid = ret->has_rowid ? (int64_t)get_varint(&cell) : 0;
@@ -323,7 +324,7 @@ uint32_t kap_salvage_version(const char *path)
     return has_header ? get32(page + USER_VERSION_AT) : 0;
 }
 
-void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_salvaged *record), void *ctx)
+void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_salvaged_record *record), void *ctx)
 {
     uint8_t page[PAGE];
     KAP_AUTO_BUF struct kap_buf payload = { 0 };
@@ -335,7 +336,7 @@ void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_s
         const size_t child_bytes = page[0] == INTERIOR_INDEX ? 4 : 0, pointers = 8 + child_bytes;
         for (size_t i = 0; i < get16(page + 3) && pointers + 2 * i + 2 <= PAGE; i++) {
             const size_t at = get16(page + pointers + 2 * i) + child_bytes;
-            struct kap_salvaged record = { .has_rowid = page[0] == LEAF_TABLE };
+            struct kap_salvaged_record record = { .has_rowid = page[0] == LEAF_TABLE };
             if (at > pointers && at < PAGE &&
                 read_cell(&im, (struct bytes){ .p = page + at, .end = page + PAGE }, &payload, &record))
                 fn(ctx, &record);

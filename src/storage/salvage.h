@@ -9,7 +9,7 @@
 enum { KAP_SALVAGE_COLUMNS = 16 };
 
 /* Nothing on a page says which table it belongs to. The caller tells by the kind of the record and by its values. */
-struct kap_salvaged {
+struct kap_salvaged_record {
     bool has_rowid; /* else it is of a table WITHOUT ROWID, or of an index */
     int64_t rowid;
     size_t n;
@@ -21,6 +21,6 @@ bool kap_salvage_log_is_damaged(const char *path);
 /* PRAGMA user_version; 0: the header is damaged. */
 uint32_t kap_salvage_version(const char *path);
 /* Calls fn for each readable record of PATH with the intact frames of PATH-wal, in no order. */
-void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_salvaged *record), void *ctx);
+void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_salvaged_record *record), void *ctx);
 
 #endif

@@ -8,7 +8,7 @@
 #define KAP_STORAGE_SEGLOG_H
 
 #include "base/error.h"
-#include "base/steady.h"
+#include "base/steady_clock.h"
 #include "storage/segment.h"
 
 enum { KAP_SEGMENT_MARKS = 32 };

@@ -4,7 +4,7 @@
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "base/spares.h"
+#include "base/free_list.h"
 #include "base/thread.h"
 #include "storage/redo.h"
 #include "storage/sync.h"
@@ -49,13 +49,13 @@ struct list {
     struct operation *first, *last;
 };
 
-struct kap_behind {
+struct kap_write_behind {
     struct kap_db *_Atomic db; /* the copy, until there is room */
     struct kap_db *copy;       /* in memory; NULL: there was room at the start */
     char *path;
     const struct kap_db_schema *schema;
     struct kap_redo *redo; /* the thread's; NULL: there is no room yet */
-    struct kap_behind_times times;
+    struct kap_write_behind_times times;
     pthread_t thread;
     bool started;
 
@@ -66,7 +66,7 @@ struct kap_behind {
     struct kap_map *names;         /* of operations that the database has not got */
     size_t waiting;                /* of the queued, those that are not taken back */
     _Atomic size_t bytes;          /* read without the lock */
-    struct kap_spares spares;      /* for operations */
+    struct kap_free_list spares;   /* for operations */
     uint64_t last_number, *undone; /* numbers of logged ones, for the log */
     size_t nundone, undone_cap;
     int64_t first_at_ns, recent_at_ns; /* when the lists began to fill */
@@ -110,10 +110,10 @@ static struct list take_all(struct list *l)
 
 /* ---- operations, with the lock held ---- */
 
-static void free_operation(struct kap_behind *b, struct operation *op)
+static void free_operation(struct kap_write_behind *b, struct operation *op)
 {
     b->bytes -= op->bytes;
-    kap_spares_give(&b->spares, op, op->bytes);
+    kap_free_list_give(&b->spares, op, op->bytes);
 }
 
 static struct kap_str copy_bytes(char **at, struct kap_str s)
@@ -126,7 +126,7 @@ static struct kap_str copy_bytes(char **at, struct kap_str s)
     return copy;
 }
 
-static struct operation *copy_operation(struct kap_behind *b, const struct kap_db_operation *from)
+static struct operation *copy_operation(struct kap_write_behind *b, const struct kap_db_operation *from)
 {
     size_t nvalues = 0, nbytes = from->name.n;
     for (size_t i = 0; i < from->n; i++) {
@@ -136,7 +136,7 @@ static struct operation *copy_operation(struct kap_behind *b, const struct kap_d
     }
     const size_t bytes = sizeof(struct operation) + from->n * sizeof *from->steps +
                          nvalues * sizeof(struct kap_db_value) + nbytes;
-    struct operation *op = kap_spares_take(&b->spares, bytes);
+    struct operation *op = kap_free_list_take(&b->spares, bytes);
     *op = (struct operation){ .bytes = bytes,
                               .done = from->done,
                               .ctx = from->ctx,
@@ -157,14 +157,14 @@ static struct operation *copy_operation(struct kap_behind *b, const struct kap_d
     return op;
 }
 
-static void forget_name(struct kap_behind *b, const struct operation *op)
+static void forget_name(struct kap_write_behind *b, const struct operation *op)
 {
     if (op->name.n && kap_map_get(b->names, op->name) == op)
         kap_map_del(b->names, op->name);
 }
 
 /* Something waits for the log; before: whether something did. */
-static void wake_for(struct kap_behind *b, bool before)
+static void wake_for(struct kap_write_behind *b, bool before)
 {
     if (before)
         return; /* the thread knows */
@@ -172,13 +172,13 @@ static void wake_for(struct kap_behind *b, bool before)
     pthread_cond_signal(&b->work);
 }
 
-static bool has_work(const struct kap_behind *b)
+static bool has_work(const struct kap_write_behind *b)
 {
     return b->queue.first || b->nundone;
 }
 
 /* The log gets this with the next group. */
-static void undo_logged(struct kap_behind *b, struct operation *op)
+static void undo_logged(struct kap_write_behind *b, struct operation *op)
 {
     wake_for(b, has_work(b));
     KAP_GROW(b->undone, b->undone_cap, b->nundone + 1);
@@ -187,7 +187,7 @@ static void undo_logged(struct kap_behind *b, struct operation *op)
 }
 
 /* Its name leads elsewhere already. */
-static void undo(struct kap_behind *b, struct operation *op)
+static void undo(struct kap_write_behind *b, struct operation *op)
 {
     switch (op->place) {
     case QUEUED: /* it stays, to be answered in its turn */
@@ -205,7 +205,7 @@ static void undo(struct kap_behind *b, struct operation *op)
 
 /* ---- the disk ---- */
 
-static char *log_of(const struct kap_behind *b)
+static char *log_of(const struct kap_write_behind *b)
 {
     return kap_asprintf("%s-redo", b->path);
 }
@@ -220,7 +220,7 @@ static enum kap_status at_once(struct kap_db *db, const char *sql, struct kap_er
     return kap_db_read(db, sql, NULL, 0, no_row, NULL, err);
 }
 
-static bool has_room(const struct kap_behind *b, size_t bytes)
+static bool has_room(const struct kap_write_behind *b, size_t bytes)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s-room", b->path);
     const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -232,7 +232,7 @@ static bool has_room(const struct kap_behind *b, size_t bytes)
 }
 
 /* The database gets what the log holds: once in its write-ahead log, and once in itself. */
-static size_t room_to_open(const struct kap_behind *b)
+static size_t room_to_open(const struct kap_write_behind *b)
 {
     KAP_AUTO_FREE char *log = log_of(b);
     return ROOM_BYTES + 2 * kap_redo_left(log);
@@ -257,7 +257,7 @@ static enum kap_status do_again(void *ctx, struct kap_str sql, const struct kap_
 }
 
 /* What the last life left in the log, in the schema that it knew. The checkpoint makes it durable in the database. */
-static enum kap_status catch_up(const struct kap_behind *b, const char *log, struct kap_error *err)
+static enum kap_status catch_up(const struct kap_write_behind *b, const char *log, struct kap_error *err)
 {
     struct kap_db_schema as_it_was = *b->schema;
     as_it_was.nstatements = 0;
@@ -272,7 +272,7 @@ static enum kap_status catch_up(const struct kap_behind *b, const char *log, str
     return status;
 }
 
-static enum kap_status open_on_disk(struct kap_behind *b, struct kap_error *err)
+static enum kap_status open_on_disk(struct kap_write_behind *b, struct kap_error *err)
 {
     KAP_AUTO_FREE char *log = log_of(b);
     struct kap_db *db = NULL;
@@ -296,7 +296,7 @@ static void report(const struct operation *op, enum kap_status status, const str
 }
 
 /* Where an operation goes from the log's thread. With the lock held. */
-static void place_logged(struct kap_behind *b, struct operation *op, bool is_logged, struct list *again)
+static void place_logged(struct kap_write_behind *b, struct operation *op, bool is_logged, struct list *again)
 {
     if (op->n == 0) {
         free_operation(b, op);
@@ -320,7 +320,7 @@ static void place_logged(struct kap_behind *b, struct operation *op, bool is_log
 }
 
 /* They come before all that was queued since. */
-static void put_back(struct kap_behind *b, struct list again)
+static void put_back(struct kap_write_behind *b, struct list again)
 {
     if (!again.first)
         return;
@@ -333,7 +333,8 @@ static void put_back(struct kap_behind *b, struct list again)
 }
 
 /* All that is in work, and numbers of logged operations that were undone. */
-static enum kap_status write_group(struct kap_behind *b, const uint64_t *undone, size_t nundone, struct kap_error *err)
+static enum kap_status write_group(struct kap_write_behind *b, const uint64_t *undone, size_t nundone,
+                                   struct kap_error *err)
 {
     if (!b->redo && !has_room(b, room_to_open(b)))
         return kap_fail(err, KAP_EIO, "%s: the disk is full", b->path);
@@ -354,7 +355,7 @@ static enum kap_status write_group(struct kap_behind *b, const uint64_t *undone,
 }
 
 /* Writes what waits with one write; false: nothing can be written. With the lock held, which is given back meanwhile. */
-static bool log_group(struct kap_behind *b)
+static bool log_group(struct kap_write_behind *b)
 {
     b->in_work = take_all(&b->queue);
     b->waiting = 0;
@@ -393,7 +394,7 @@ static bool log_group(struct kap_behind *b)
 /* ---- the thread: the database ---- */
 
 /* Begins the other file, whose operations the database has by now. False: it has not. */
-static bool turn(struct kap_behind *b)
+static bool turn(struct kap_write_behind *b)
 {
     kap_unlock(&b->lock);
     const bool may = kap_db_settled(b->db);
@@ -410,7 +411,7 @@ static bool turn(struct kap_behind *b)
 }
 
 /* With the lock held, which is given back meanwhile. */
-static void hand_on(struct kap_behind *b, struct list *from, int most)
+static void hand_on(struct kap_write_behind *b, struct list *from, int most)
 {
     struct list some = { 0 };
     for (int i = 0; i < most && from->first; i++) {
@@ -433,7 +434,7 @@ static void hand_on(struct kap_behind *b, struct list *from, int most)
 }
 
 /* Hands older operations to the database; false: it has enough to do. */
-static bool feed(struct kap_behind *b)
+static bool feed(struct kap_write_behind *b)
 {
     const bool may = kap_db_stats(b->db).queued < FEED;
     if (may)
@@ -447,7 +448,7 @@ struct times {
     int64_t sync, retry, poll, feed;
 };
 
-static int64_t group_at(const struct kap_behind *b, const struct times *t)
+static int64_t group_at(const struct kap_write_behind *b, const struct times *t)
 {
     if (b->failing && !b->closing)
         return t->retry;
@@ -457,7 +458,7 @@ static int64_t group_at(const struct kap_behind *b, const struct times *t)
     return at_once ? 0 : b->first_at_ns + b->times.linger_ns;
 }
 
-static int64_t database_at(const struct kap_behind *b, const struct times *t)
+static int64_t database_at(const struct kap_write_behind *b, const struct times *t)
 {
     if (!b->redo)
         return INT64_MAX;
@@ -471,16 +472,16 @@ static int64_t database_at(const struct kap_behind *b, const struct times *t)
 }
 
 /* What a burst has left. */
-static void free_unused(struct kap_behind *b)
+static void free_unused(struct kap_write_behind *b)
 {
-    kap_spares_free(&b->spares);
+    kap_free_list_free(&b->spares);
     if (kap_map_len(b->names) > 0)
         return;
     kap_map_free(b->names);
     b->names = kap_map_new();
 }
 
-static void wait_until(struct kap_behind *b, int64_t at_ns)
+static void wait_until(struct kap_write_behind *b, int64_t at_ns)
 {
     if (at_ns - now_ns() > UNUSED_MS * KAP_MS)
         free_unused(b);
@@ -494,7 +495,7 @@ static void wait_until(struct kap_behind *b, int64_t at_ns)
 
 static void *writer(void *arg)
 {
-    struct kap_behind *b = arg;
+    struct kap_write_behind *b = arg;
     struct times t = { .sync = INT64_MAX };
     kap_lock(&b->lock);
     while (!b->closing || has_work(b)) {
@@ -528,7 +529,7 @@ static void *writer(void *arg)
 /* ---- life ---- */
 
 /* The log stays as it is until the database has what it holds. */
-static enum kap_status open_in_memory(struct kap_behind *b, struct kap_error *err)
+static enum kap_status open_in_memory(struct kap_write_behind *b, struct kap_error *err)
 {
     KAP_AUTO_FREE char *log = log_of(b);
     KAP_TRY(kap_db_open_copy(b->path, b->schema, &b->copy, err));
@@ -538,7 +539,7 @@ static enum kap_status open_in_memory(struct kap_behind *b, struct kap_error *er
                            &(struct catching_up){ .db = b->copy }, err);
 }
 
-static enum kap_status open_parts(struct kap_behind *b, struct kap_error *err)
+static enum kap_status open_parts(struct kap_write_behind *b, struct kap_error *err)
 {
     const enum kap_status st = open_on_disk(b, err);
     if (st != KAP_OK && (has_room(b, room_to_open(b)) || open_in_memory(b, NULL) != KAP_OK))
@@ -549,10 +550,11 @@ static enum kap_status open_parts(struct kap_behind *b, struct kap_error *err)
     return KAP_OK;
 }
 
-enum kap_status kap_behind_open(const char *path, const struct kap_db_schema *schema, struct kap_behind_times times,
-                                struct kap_behind **ret, struct kap_error *err)
+enum kap_status kap_write_behind_open(const char *path, const struct kap_db_schema *schema,
+                                      struct kap_write_behind_times times, struct kap_write_behind **ret,
+                                      struct kap_error *err)
 {
-    struct kap_behind *b = KAP_NEW(struct kap_behind);
+    struct kap_write_behind *b = KAP_NEW(struct kap_write_behind);
     b->times = times;
     b->path = kap_strdup(path);
     b->schema = schema;
@@ -567,14 +569,14 @@ enum kap_status kap_behind_open(const char *path, const struct kap_db_schema *sc
     pthread_cond_init(&b->idle, NULL);
     const enum kap_status status = open_parts(b, err);
     if (status != KAP_OK) {
-        kap_behind_close(b);
+        kap_write_behind_close(b);
         return status;
     }
     *ret = b;
     return KAP_OK;
 }
 
-void kap_behind_close(struct kap_behind *b)
+void kap_write_behind_close(struct kap_write_behind *b)
 {
     if (!b)
         return;
@@ -591,7 +593,7 @@ void kap_behind_close(struct kap_behind *b)
     kap_db_close(b->db);
     kap_redo_close(b->redo, is_done);
     kap_free(b->path);
-    kap_spares_free(&b->spares);
+    kap_free_list_free(&b->spares);
     kap_map_free(b->names);
     kap_free(b->undone);
     pthread_cond_destroy(&b->work);
@@ -603,7 +605,7 @@ void kap_behind_close(struct kap_behind *b)
 
 /* ---- use ---- */
 
-bool kap_behind_run(struct kap_behind *b, const struct kap_db_operation *from)
+bool kap_write_behind_run(struct kap_write_behind *b, const struct kap_db_operation *from)
 {
     kap_lock(&b->lock);
     while (b->bytes > QUEUE_BYTES && !b->failing && !kap_on_loop())
@@ -627,7 +629,7 @@ bool kap_behind_run(struct kap_behind *b, const struct kap_db_operation *from)
     return before != NULL;
 }
 
-bool kap_behind_take_back(struct kap_behind *b, struct kap_str name)
+bool kap_write_behind_take_back(struct kap_write_behind *b, struct kap_str name)
 {
     kap_lock(&b->lock);
     struct operation *op = kap_map_del(b->names, name);
@@ -637,17 +639,17 @@ bool kap_behind_take_back(struct kap_behind *b, struct kap_str name)
     return op != NULL;
 }
 
-struct kap_db *kap_behind_db(struct kap_behind *b)
+struct kap_db *kap_write_behind_db(struct kap_write_behind *b)
 {
     return b->db;
 }
 
-bool kap_behind_failing(const struct kap_behind *b)
+bool kap_write_behind_failing(const struct kap_write_behind *b)
 {
     return b->failing || kap_db_failing(b->db);
 }
 
-bool kap_behind_has_queued(struct kap_behind *b)
+bool kap_lagging_task_has_queued(struct kap_write_behind *b)
 {
     kap_lock(&b->lock);
     const bool has = has_work(b) || b->in_work.first;
@@ -655,24 +657,24 @@ bool kap_behind_has_queued(struct kap_behind *b)
     return has;
 }
 
-double kap_behind_fill(const struct kap_behind *b)
+double kap_write_behind_fill(const struct kap_write_behind *b)
 {
     return (double)b->bytes / QUEUE_BYTES;
 }
 
 /* With the lock held. */
-static bool is_idle(const struct kap_behind *b, bool settle)
+static bool is_idle(const struct kap_write_behind *b, bool settle)
 {
     return !has_work(b) && !b->in_work.first && !(settle && (b->recent.first || b->older.first || b->handing_on));
 }
 
-static enum kap_status wait_idle(struct kap_behind *b, bool settle, struct kap_error *err)
+static enum kap_status wait_idle(struct kap_write_behind *b, bool settle, struct kap_error *err)
 {
     kap_lock(&b->lock);
     size_t *callers = settle ? &b->settling : &b->flushing;
     ++*callers;
     pthread_cond_signal(&b->work);
-    while (!is_idle(b, settle) && !kap_behind_failing(b))
+    while (!is_idle(b, settle) && !kap_write_behind_failing(b))
         kap_cond_wait(&b->idle, &b->lock);
     --*callers;
     const bool idle = is_idle(b, settle);
@@ -680,12 +682,12 @@ static enum kap_status wait_idle(struct kap_behind *b, bool settle, struct kap_e
     return idle ? KAP_OK : kap_fail(err, KAP_EIO, "the outbox cannot be written");
 }
 
-enum kap_status kap_behind_flush(struct kap_behind *b, struct kap_error *err)
+enum kap_status kap_write_behind_flush(struct kap_write_behind *b, struct kap_error *err)
 {
     return wait_idle(b, false, err);
 }
 
-enum kap_status kap_behind_settle(struct kap_behind *b, struct kap_error *err)
+enum kap_status kap_write_behind_settle(struct kap_write_behind *b, struct kap_error *err)
 {
     KAP_TRY(wait_idle(b, true, err));
     return kap_db_flush(b->db, err);

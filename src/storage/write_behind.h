@@ -12,33 +12,34 @@
 
 #include "storage/db.h"
 
-struct kap_behind;
+struct kap_write_behind;
 
-struct kap_behind_times {
+struct kap_write_behind_times {
     int64_t linger_ns; /* how long an operation may wait for others before its group is written */
     int64_t apply_ns; /* how long it is in the log alone, at least, and twice that at most; less when a burst is over */
 };
 /* Brings the database up to date first, when the last life had no time to. While the disk has no room for that, a copy in memory
  * stands for the database. */
-enum kap_status kap_behind_open(const char *path, const struct kap_db_schema *schema, struct kap_behind_times times,
-                                struct kap_behind **ret, struct kap_error *err);
+enum kap_status kap_write_behind_open(const char *path, const struct kap_db_schema *schema,
+                                      struct kap_write_behind_times times, struct kap_write_behind **ret,
+                                      struct kap_error *err);
 /* Does what is queued, then closes. NULL is fine. */
-void kap_behind_close(struct kap_behind *b);
+void kap_write_behind_close(struct kap_write_behind *b);
 
 /* Queues an operation; one of the same name that the database does not have yet is replaced: true. Waits while the queue is
  * over its limit (256 MiB). */
-bool kap_behind_run(struct kap_behind *b, const struct kap_db_operation *op);
+bool kap_write_behind_run(struct kap_write_behind *b, const struct kap_db_operation *op);
 /* Undoes the operation of that name: the database never sees it. False: it has it already, or there is none. */
-bool kap_behind_take_back(struct kap_behind *b, struct kap_str name);
+bool kap_write_behind_take_back(struct kap_write_behind *b, struct kap_str name);
 
 /* Waits until everything queued so far is durable. KAP_EIO: nothing can be written at present. */
-enum kap_status kap_behind_flush(struct kap_behind *b, struct kap_error *err);
+enum kap_status kap_write_behind_flush(struct kap_write_behind *b, struct kap_error *err);
 /* The same, and the database has it: for reading there. */
-enum kap_status kap_behind_settle(struct kap_behind *b, struct kap_error *err);
-struct kap_db *kap_behind_db(struct kap_behind *b);
-bool kap_behind_has_queued(struct kap_behind *b);    /* a kill would lose an operation */
-bool kap_behind_failing(const struct kap_behind *b); /* nothing can be written at present; cheap */
-/* How much of its room is taken, from 0 on; at 1 kap_behind_run() waits. Cheap. */
-double kap_behind_fill(const struct kap_behind *b);
+enum kap_status kap_write_behind_settle(struct kap_write_behind *b, struct kap_error *err);
+struct kap_db *kap_write_behind_db(struct kap_write_behind *b);
+bool kap_lagging_task_has_queued(struct kap_write_behind *b);    /* a kill would lose an operation */
+bool kap_write_behind_failing(const struct kap_write_behind *b); /* nothing can be written at present; cheap */
+/* How much of its room is taken, from 0 on; at 1 kap_write_behind_run() waits. Cheap. */
+double kap_write_behind_fill(const struct kap_write_behind *b);
 
 #endif

@@ -29,7 +29,8 @@ void kap_task_activity_of(const struct kap_task_stats *st, struct kap_task_activ
     *ret = a;
 }
 
-void kap_task_activity_json(const struct kap_task_activity *a, const struct kap_task_known *known, struct kap_json *j)
+void kap_task_activity_json(const struct kap_task_activity *a, const struct kap_task_cluster_facts *known,
+                            struct kap_json *j)
 {
     kap_json_object(j);
     kap_json_member_i64(j, "points", a->points);

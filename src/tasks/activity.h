@@ -15,7 +15,7 @@ struct kap_task_activity {
 void kap_task_activity_of(const struct kap_task_stats *st, struct kap_task_activity *ret);
 
 /* What the cluster knows of a task beside that. */
-struct kap_task_known {
+struct kap_task_cluster_facts {
     uint64_t alerts;                   /* changes to another level than OK, since ever */
     int64_t last_ns;                   /* when it alerted last */
     bool elsewhere;                    /* it runs at another member; */
@@ -23,7 +23,8 @@ struct kap_task_known {
 };
 /* {"points":..,"points-per-second":..,"series":..,"errors":..,"bytes":..,"cpu-ns":..,"alert-nodes":..}, and where something is known of it
  * (else NULL) "alerts" and "last-alert"; "failing". */
-void kap_task_activity_json(const struct kap_task_activity *a, const struct kap_task_known *known, struct kap_json *j);
+void kap_task_activity_json(const struct kap_task_activity *a, const struct kap_task_cluster_facts *known,
+                            struct kap_json *j);
 
 /* A task in a list. Borrowed for the call. */
 struct kap_task_brief {

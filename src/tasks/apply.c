@@ -7,7 +7,7 @@
 #include "base/thread.h"
 
 /* It continues here until other members run it. */
-static bool gives(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
+static bool gives(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running_task *r)
 {
     return def->enabled && r->run_ns == def->run_ns && !r->seeking && t->opt.gives &&
            (r->leaving || (kap_engine_executing(t->opt.engine, def->id) && t->opt.gives(t->opt.placed_ctx, def->id)));
@@ -15,7 +15,7 @@ static bool gives(struct kap_tasks *t, const struct kap_definition *def, const s
 
 /* The task may have run here while the members on which it is placed were down. This member then has its newest state. It seeks
  * until that is known, and begins the task if it is so. The others take the state from there. */
-static bool offers_state(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
+static bool offers_state(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running_task *r)
 {
     const bool has_offered = r->seeking && (r->run_ns == def->run_ns || def->reloading);
     return def->enabled && t->opt.seeks && (t->restarts || has_offered) && kap_tasks_saved_position(t, def->id);
@@ -23,7 +23,7 @@ static bool offers_state(struct kap_tasks *t, const struct kap_definition *def, 
 
 /* The replica is reloaded, and keeps its input meanwhile. A template may have thousands of tasks, which would wait long for each other.
  * Their replicas take the state from the member that was given the template, unless that one may not run them. */
-static bool reloads_here(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
+static bool reloads_here(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running_task *r)
 {
     return def->reloading && def->type == KAP_TASK_STREAM && r->run_ns != def->run_ns && t->opt.in_step &&
            kap_engine_executing(t->opt.engine, def->id) && t->opt.in_step(t->opt.placed_ctx) &&
@@ -33,15 +33,15 @@ static bool reloads_here(struct kap_tasks *t, const struct kap_definition *def, 
 /* Brings what runs here in line with the definition. */
 static void align(struct kap_tasks *t, struct kap_definition *def)
 {
-    const struct kap_running r = kap_tasks_running(t, def->id);
+    const struct kap_running_task r = kap_tasks_running(t, def->id);
     const int64_t running = r.run_ns;
     const bool wanted = (def->enabled && kap_tasks_is_placed(t, def->id)) || offers_state(t, def, &r);
     if (running != 0 && !wanted && gives(t, def, &r)) {
-        kap_tasks_set_presence(t, def->id, false, true);
+        kap_tasks_set_replica_status(t, def->id, false, true);
         return;
     }
     if (r.leaving && wanted)
-        kap_tasks_set_presence(t, def->id, false, false);
+        kap_tasks_set_replica_status(t, def->id, false, false);
     if (wanted && def->reloading && kap_tasks_change_sought(t, def))
         return;
     if (def->enabled && reloads_here(t, def, &r)) { /* A task that is moving away may have its only state here. */
@@ -130,7 +130,7 @@ static void apply_next(struct kap_tasks *t)
 {
     kap_lock(&t->change);
     kap_lock(&t->queue_lock);
-    struct kap_change *c = t->queue;
+    struct kap_queued_change *c = t->queue;
     if (!(t->queue = c->next))
         t->queue_end = &t->queue;
     kap_unlock(&t->queue_lock);
@@ -161,7 +161,7 @@ int64_t kap_tasks_apply_changes(void *tasks)
 
 static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id, sem_t *reached)
 {
-    struct kap_change *c = KAP_NEW(struct kap_change);
+    struct kap_queued_change *c = KAP_NEW(struct kap_queued_change);
     c->kind = kind;
     c->id = id;
     c->reached = reached;

@@ -48,14 +48,14 @@ struct kap_task_positions { /* see positions.c; 0: not known */
     int64_t outputs_ns;     /* its outputs up to this position were stored */
 };
 
-struct kap_running {      /* what was started here */
+struct kap_running_task { /* what was started here */
     int64_t run_ns;       /* of the definition; 0: nothing runs */
     uint64_t graph;       /* fingerprint of what runs, which may be older than the definition; 0: nothing runs yet */
     uint64_t generation;  /* counts the starts */
     uint64_t saved_moves; /* kap_engine_task_moves() of the state that was written last */
     uint64_t saved_bytes; /* of that state */
     struct kap_log_mark saved_at;
-    int64_t reach_ns; /* see stream/runtime/reach.h, also for the next */
+    int64_t reach_ns; /* see stream/runtime/lookback.h, also for the next */
     bool is_replayable;
     int64_t sought_ns; /* see struct kap_task_here */
     bool seeking;      /* nothing runs yet: the state is asked for */
@@ -71,7 +71,7 @@ struct kap_restart {    /* of a task that has failed */
     int64_t began_ns;   /* monotonic, of the latest start; 0: it does not run */
 };
 
-struct kap_parked { /* the state of a task that was disabled a moment ago: see parked.c */
+struct kap_parked_state { /* the state of a task that was disabled a moment ago: see parked_state.c */
     struct kap_buf state;
     uint64_t graph;
     int64_t position_ns;
@@ -82,17 +82,17 @@ struct kap_task_entry { /* in the table; under the table's lock */
     struct kap_definition *def;
     struct kap_restart restart;
     char *error; /* why it does not execute; NULL: nothing is wrong. Of this member only */
-    struct kap_running running;
+    struct kap_running_task running;
     struct kap_task_positions positions;
-    int64_t next_run_ns;       /* that a reload is about to start; 0: none is */
-    struct kap_parked *parked; /* NULL: there is none */
+    int64_t next_run_ns;             /* that a reload is about to start; 0: none is */
+    struct kap_parked_state *parked; /* NULL: there is none */
 };
 
-struct kap_change { /* to be looked at by the applier */
+struct kap_queued_change { /* to be looked at by the applier */
     enum kap_definition_kind kind;
     char *id;       /* NULL: placement of all tasks */
     sem_t *reached; /* is posted instead; NULL: nobody waits */
-    struct kap_change *next;
+    struct kap_queued_change *next;
 };
 
 struct kap_tasks {
@@ -106,12 +106,12 @@ struct kap_tasks {
     uint64_t generation;           /* of the latest start; under the table's lock */
     /* changes of other members */
     kap_mutex queue_lock;
-    struct kap_change *queue, **queue_end;
+    struct kap_queued_change *queue, **queue_end;
     struct kap_timer applier;
     _Atomic bool ending;
     struct kap_starts *starts;
     const struct kap_task_request *request; /* that is being processed; under the change lock. NULL: none */
-    struct kap_fills *fills;                /* NULL: tasks are not filled */
+    struct kap_backfills *fills;            /* NULL: tasks are not filled */
     struct kap_timer saver;
     struct kap_map *save_due;       /* the IDs that were given to kap_tasks_save_soon(); under the table's lock */
     _Atomic int64_t rests_until_ns; /* the saver's pause after its latest run for these; monotonic */
@@ -121,7 +121,7 @@ struct kap_tasks {
     _Atomic bool saves_again;
     _Atomic bool has_failed_to_keep;     /* set by kap_tasks_keep() */
     struct kap_log_mark round_at;        /* of the saver's previous round over all tasks */
-    int64_t credit_bytes;                /* see postponing.c */
+    int64_t credit_bytes;                /* see checkpoint_deferral.c */
     uint64_t positions_hash;             /* of the positions that the saver has stored last */
     struct kap_checkpoint_spares spares; /* of the saver */
 };
@@ -194,13 +194,13 @@ void kap_task_entry_set_error(struct kap_task_entry *e, const char *error); /* u
 void kap_tasks_put(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def);
 void kap_tasks_drop(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id);
 void kap_tasks_free_tables(struct kap_tasks *t);
-struct kap_running kap_tasks_running(struct kap_tasks *t, struct kap_str id); /* zeros: no such task */
+struct kap_running_task kap_tasks_running(struct kap_tasks *t, struct kap_str id); /* zeros: no such task */
 void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph);
 void kap_tasks_set_next_run(struct kap_tasks *t, struct kap_str id, int64_t run_ns);
 int64_t kap_tasks_next_run(struct kap_tasks *t, struct kap_str id);
 /* A task that is changed while it seeks goes on seeking, so its new run gets the input that has waited. False: it does not seek. */
 bool kap_tasks_change_sought(struct kap_tasks *t, const struct kap_definition *def);
-void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving);
+void kap_tasks_set_replica_status(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving);
 
 /* run.c; under the change lock. Starting is a no-op where the task is not placed. */
 bool kap_tasks_is_placed(const struct kap_tasks *t, struct kap_str id);
@@ -228,28 +228,29 @@ struct kap_starts *kap_starts_new(void);
 /* False: a start is still busy, and nothing that it may use can be freed. */
 bool kap_starts_free(struct kap_starts *starts);
 
-/* fill.c: states from InfluxDB */
-struct kap_fills *kap_fills_new(struct kap_tasks *t); /* NULL: they are not wanted, or there is no thread for it */
-void kap_fills_free(struct kap_fills *all);           /* NULL is fine. Tasks have been stopped */
+/* backfill.c: states from InfluxDB */
+struct kap_backfills *
+kap_backfills_new(struct kap_tasks *t);             /* NULL: they are not wanted, or there is no thread for it */
+void kap_backfills_free(struct kap_backfills *all); /* NULL is fine. Tasks have been stopped */
 /* Whether a task should wait for its past. Input is held for it from now on: *ret. Any thread. */
-struct kap_fill;
-bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct kap_graph *graph,
-                    const struct kap_task_begin *from, struct kap_fill **ret);
-/* Before kap_fill_queue(): the task replays its recovery in the background, and is filled afterwards. */
-void kap_fill_recover(struct kap_fill *f, const struct kap_task_options *opt);
+struct kap_backfill;
+bool kap_backfill_begin(struct kap_backfills *all, struct kap_definition *def, struct kap_graph *graph,
+                        const struct kap_task_begin *from, struct kap_backfill **ret);
+/* Before kap_backfill_queue(): the task replays its recovery in the background, and is filled afterwards. */
+void kap_backfill_recover(struct kap_backfill *f, const struct kap_task_options *opt);
 /* Under the change lock: the task seeks from now on, and kap_tasks_begin() starts it. `f` is taken. */
-void kap_fill_queue(struct kap_fills *all, struct kap_fill *f);
-bool kap_fills_has(struct kap_fills *all, struct kap_str id); /* it waits for its past; NULL is fine */
-void kap_fill_drop(struct kap_fill *f);                       /* it is not wanted any more; NULL is fine */
+void kap_backfill_queue(struct kap_backfills *all, struct kap_backfill *f);
+bool kap_backfills_has(struct kap_backfills *all, struct kap_str id); /* it waits for its past; NULL is fine */
+void kap_backfill_drop(struct kap_backfill *f);                       /* it is not wanted any more; NULL is fine */
 /* Waits for a moment until the task begins. Not under the change lock. */
-void kap_fills_await(struct kap_fills *all, struct kap_str id);
+void kap_backfills_await(struct kap_backfills *all, struct kap_str id);
 
-/* parked.c */
+/* parked_state.c */
 void kap_tasks_park(struct kap_tasks *t, struct kap_str id); /* stops a task that is disabled; under the change lock */
 /* Before a start, under the change lock: the parked state becomes the task's checkpoint, or is discarded. */
 void kap_tasks_unpark(struct kap_tasks *t, const struct kap_definition *def);
 void kap_tasks_expire_parked(struct kap_tasks *t);
-void kap_parked_free(struct kap_parked *p); /* NULL is fine */
+void kap_parked_free(struct kap_parked_state *p); /* NULL is fine */
 
 /* restart.c */
 void kap_tasks_starting(struct kap_tasks *t, struct kap_str id); /* clears its error and the restart it waits for */
@@ -277,13 +278,13 @@ void kap_tasks_lock_for_request(struct kap_tasks *t);
 
 struct kap_round_task { /* an enabled task at the beginning of a round of checkpoints */
     struct kap_definition *def;
-    struct kap_running running;
+    struct kap_running_task running;
     int64_t position_ns; /* see kap_engine_task_position() */
     uint64_t moves;      /* read after the position */
     bool is_postponed;
 };
 
-/* postponing.c */
+/* checkpoint_deferral.c */
 void kap_tasks_note_graph(struct kap_tasks *t, struct kap_str id,
                           struct kap_graph *graph); /* of a task that has started */
 struct kap_log_mark kap_tasks_mark_log(const struct kap_tasks *t);

@@ -63,7 +63,7 @@ static enum kap_status check_query(const struct kap_graph_node *node, struct kap
     if (node->type == &kap_node_query_prom)
         return kap_query_prom_find_store(node, err) ? KAP_OK : KAP_EINVAL;
     if (node->type != &kap_node_query)
-        return node->type == &kap_node_query_flux ? node->type->foresee(node, err) : KAP_OK;
+        return node->type == &kap_node_query_flux ? node->type->precheck(node, err) : KAP_OK;
     KAP_TRY(kap_query_parse(node->config, &query, err));
     const enum kap_status st = kap_query_check_dbrps(query, node->graph->dbrps, node->graph->ndbrps, err);
     kap_influxql_free(query);

@@ -67,7 +67,7 @@ static void set_positions(struct kap_tasks *t, struct kap_str id, struct kap_tas
 /* Recent points are never skipped, as a task without state may have left their outputs to another member. */
 void kap_tasks_place_replay(struct kap_tasks *t, const struct kap_definition *def, struct kap_task_begin *from)
 {
-    struct kap_held *held = &from->held;
+    struct kap_buffered_input *held = &from->held;
     held->is_outdated = from->has_moved && def->type == KAP_TASK_STREAM && !is_saved_recently(t, def->id) &&
                         !kap_tasks_continues_moved(t, def, from);
     if (!held->recovery)
@@ -106,7 +106,7 @@ void kap_tasks_load_positions(struct kap_tasks *t)
 static struct kap_task_positions advance_positions(struct kap_tasks *t, const struct kap_round_task *task)
 {
     const struct kap_str id = task->def->id;
-    const struct kap_running now = kap_tasks_running(t, id);
+    const struct kap_running_task now = kap_tasks_running(t, id);
     const struct kap_task_here here = kap_tasks_here(t, id);
     struct kap_task_positions positions = get_positions(t, id);
     const bool has_run = task->position_ns && task->moves && now.generation == task->running.generation;

@@ -108,7 +108,7 @@ int64_t kap_tasks_next_restart(struct kap_tasks *t)
 
 static void restart(struct kap_tasks *t, struct kap_definition *def, bool without_state)
 {
-    const struct kap_running r = kap_tasks_running(t, def->id);
+    const struct kap_running_task r = kap_tasks_running(t, def->id);
     if (!t->started || !def->enabled || r.run_ns != def->run_ns || r.seeking || r.leaving ||
         !kap_tasks_is_placed(t, def->id) || kap_tasks_is_aside(t, def->id) ||
         kap_engine_executing(t->opt.engine, def->id))

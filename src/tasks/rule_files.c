@@ -2,7 +2,7 @@
 
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "base/names.h"
+#include "base/name_set.h"
 #include "base/prom_duration.h"
 #include "base/text.h"
 #include "base/yaml.h"

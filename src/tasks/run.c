@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "stream/engine/held_input.h"
+#include "stream/engine/input_buffer.h"
 #include "stream/engine/recovery.h"
 #include "stream/runtime/point_set.h"
 #include "tasks/checkpoint.h"
@@ -62,7 +62,7 @@ enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, s
 }
 
 struct reload {
-    struct kap_hold *hold;
+    struct kap_input_buffer *hold;
     struct kap_point_set *read;
     _Atomic unsigned refs; /* of kap_tasks_reload(), and of the start, which may take longer */
 };
@@ -72,7 +72,7 @@ static void reload_unref(void *ctx)
     struct reload *r = ctx;
     if (atomic_fetch_sub(&r->refs, 1) > 1)
         return;
-    kap_hold_free(r->hold);
+    kap_input_buffer_free(r->hold);
     kap_point_set_unref(r->read);
     kap_free(r);
 }
@@ -84,7 +84,9 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
         return KAP_OK;
     const int64_t old_run_ns = kap_tasks_running(t, def->id).run_ns;
     const bool holds = t->opt.engine && t->started && def->type == KAP_TASK_STREAM;
-    struct kap_hold *hold = holds ? kap_engine_hold_after(t->opt.engine, def->id, def->dbrps, def->ndbrps) : NULL;
+    struct kap_input_buffer *hold = holds
+                                        ? kap_engine_buffer_input_after(t->opt.engine, def->id, def->dbrps, def->ndbrps)
+                                        : NULL;
     struct kap_point_set *read = hold ? kap_engine_take_read(t->opt.engine, def->id) : NULL;
     if (hold) /* Other members wait for this state. Their own would lack the points since they stopped the task. */
         kap_tasks_set_next_run(t, def->id, def->run_ns);
@@ -104,7 +106,7 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
     };
     const enum kap_status st = begin(t, def, &from, err);
     kap_tasks_set_next_run(t, def->id, 0);
-    kap_hold_release_brake(hold); /* A start that was set aside must not delay the input of other tasks. */
+    kap_input_buffer_release_brake(hold); /* A start that was set aside must not delay the input of other tasks. */
     reload_unref(r);
     return st;
 }
@@ -123,7 +125,8 @@ void kap_tasks_seek(struct kap_tasks *t, struct kap_definition *def)
         kap_tasks_unpark(t, def);
         kap_tasks_set_error(t, def->id, NULL);
         kap_tasks_set_running(t, def->id, def->run_ns, 0);
-        kap_tasks_set_presence(t, def->id, true, false); /* before another thread checks whether it looks for a state */
+        kap_tasks_set_replica_status(t, def->id, true,
+                                     false); /* before another thread checks whether it looks for a state */
         if (t->opt.seeks(t->opt.placed_ctx, def->id, def->run_ns, state_since(def)))
             return;
         kap_tasks_set_running(t, def->id, 0, 0);
@@ -157,10 +160,10 @@ void kap_tasks_on_failure(void *ctx, struct kap_str id, const char *reason)
 
 /* --- tasks that move --- */
 
-static enum kap_task_presence presence_of(struct kap_tasks *t, struct kap_str id, const struct kap_running *r)
+static enum kap_replica_status presence_of(struct kap_tasks *t, struct kap_str id, const struct kap_running_task *r)
 {
     if (r->run_ns != 0 && r->seeking)
-        return KAP_TASK_SEEKING;
+        return KAP_TASK_AWAITING_STATE;
     /* The engine executes a task a moment before its fingerprint is set. Until then it still counts as starting, as other
      * members compare the fingerprint. */
     if (r->graph == 0 || !t->opt.engine || !kap_engine_executing(t->opt.engine, id))
@@ -179,11 +182,11 @@ struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id)
     const int64_t next_run_ns = kap_tasks_next_run(t, id);
     if (next_run_ns)
         return (struct kap_task_here){ .presence = KAP_TASK_ABSENT, .run_ns = next_run_ns, .starts = true };
-    const struct kap_running r = kap_tasks_running(t, id);
+    const struct kap_running_task r = kap_tasks_running(t, id);
     struct kap_task_here here = {
         .presence = presence_of(t, id, &r), .run_ns = r.run_ns, .sought_ns = r.sought_ns, .graph = r.graph
     };
-    here.fills = here.presence == KAP_TASK_SEEKING && kap_fills_has(t->fills, id);
+    here.fills = here.presence == KAP_TASK_AWAITING_STATE && kap_backfills_has(t->fills, id);
     here.starts = here.presence == KAP_TASK_ABSENT && r.run_ns != 0 && !has_failed(t, id);
     return here;
 }
@@ -192,7 +195,7 @@ bool kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t sought_ns, 
 {
     kap_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
-    const struct kap_running r = kap_tasks_running(t, id);
+    const struct kap_running_task r = kap_tasks_running(t, id);
     const bool begins = t->started && def && def->enabled && r.seeking && r.sought_ns == sought_ns &&
                         def->run_ns == r.run_ns && (!from->has_state || from->run_ns == r.run_ns);
     if (begins)
@@ -207,7 +210,7 @@ bool kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t sought_ns, 
 void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool keeps_checkpoint)
 {
     kap_lock(&t->change);
-    const struct kap_running r = kap_tasks_running(t, id);
+    const struct kap_running_task r = kap_tasks_running(t, id);
     const bool leaves = r.leaving || (r.seeking && !kap_tasks_is_placed(t, id));
     if (leaves && keeps_checkpoint)
         kap_tasks_pause(t, id);
@@ -242,7 +245,7 @@ static void visit_enabled(struct kap_tasks *t, bool (*is_wanted)(const struct ka
     size_t n;
     struct kap_definition **v = kap_tasks_select(t, is_wanted, &n);
     for (size_t i = 0; i < n; i++) {
-        const struct kap_running r = kap_tasks_running(t, v[i]->id);
+        const struct kap_running_task r = kap_tasks_running(t, v[i]->id);
         const struct kap_task_input in = { .id = v[i]->id,
                                            .presence = presence_of(t, v[i]->id, &r),
                                            .run_ns = v[i]->run_ns,

@@ -14,7 +14,7 @@
 #include "base/thread.h"
 
 #include "inputs/backfill/sources.h"
-#include "stream/engine/held_input.h"
+#include "stream/engine/input_buffer.h"
 #include "stream/engine/recovery.h"
 
 #include <stdio.h>
@@ -35,9 +35,9 @@ struct start {
     struct kap_tasks *tasks;
     struct kap_definition *def; /* a reference */
     struct kap_task_begin from;
-    uint64_t generation;   /* of the task; it changes when the task is stopped or started anew */
-    struct kap_hold *hold; /* what came since the start was set aside; NULL: `from` has it */
-    struct kap_fill *fill; /* its past is read first; NULL: it is not */
+    uint64_t generation;           /* of the task; it changes when the task is stopped or started anew */
+    struct kap_input_buffer *hold; /* what came since the start was set aside; NULL: `from` has it */
+    struct kap_backfill *fill;     /* its past is read first; NULL: it is not */
     bool is_filled_first;
     int64_t began_ns;
     enum kap_status status;
@@ -64,14 +64,15 @@ struct kap_starts {
     bool ending, abandoned;
 };
 
-void kap_task_select_held(struct kap_hold *h, struct kap_graph *graph)
+void kap_task_select_held(struct kap_input_buffer *h, struct kap_graph *graph)
 {
     struct kap_past_sources sources = { .cluster = KAP_STR("") };
     kap_past_sources_add(&sources, graph, graph->dbrps, graph->ndbrps);
-    KAP_AUTO_FREE struct kap_held_measurement *v = KAP_ARRAY(struct kap_held_measurement, sources.n + 1);
+    KAP_AUTO_FREE struct kap_buffered_input_measurement *v = KAP_ARRAY(struct kap_buffered_input_measurement,
+                                                                       sources.n + 1);
     for (size_t i = 0; i < sources.n; i++)
-        v[i] = (struct kap_held_measurement){ sources.v[i].db, sources.v[i].rp, sources.v[i].measurement };
-    kap_hold_select(h, v, sources.n);
+        v[i] = (struct kap_buffered_input_measurement){ sources.v[i].db, sources.v[i].rp, sources.v[i].measurement };
+    kap_input_buffer_select(h, v, sources.n);
     kap_past_sources_done(&sources);
 }
 
@@ -98,7 +99,7 @@ static bool is_wanted(const struct start *s)
     return !s->locks || (s->tasks->started && kap_tasks_running(s->tasks, s->def->id).generation == s->generation);
 }
 
-static bool on_opened(void *ctx, struct kap_held *held)
+static bool on_opened(void *ctx, struct kap_buffered_input *held)
 {
     struct start *s = ctx;
     take_change_lock(s);
@@ -143,14 +144,14 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
                                           .opened = on_opened,
                                           .opened_ctx = s };
     if (s->fill) {
-        kap_fill_recover(s->fill, &opt);
+        kap_backfill_recover(s->fill, &opt);
         return KAP_OK;
     }
     KAP_TRY(kap_engine_start(t->opt.engine, &opt, &s->err));
     kap_tasks_set_running(t, def->id, def->run_ns, fingerprint);
     kap_tasks_note_graph(t, def->id, graph);
     if (!kap_tasks_is_placed(t, def->id) && t->opt.gives && t->opt.gives(t->opt.placed_ctx, def->id))
-        kap_tasks_set_presence(t, def->id, false, true);
+        kap_tasks_set_replica_status(t, def->id, false, true);
     s->generation = kap_tasks_running(t, def->id).generation;
     /* The input log does not lead from its checkpoint to this state, or a standby has the checkpoint of the previous run.
      * A task that may move needs a first checkpoint too, as only that lets its `stats` nodes continue their intervals. */
@@ -178,8 +179,8 @@ static enum kap_status run(struct start *s)
     KAP_TRY(kap_definition_graph(s->tasks, s->def, false, &graph, NULL, NULL, &s->err));
     if (s->from.held.hold)
         kap_task_select_held(s->from.held.hold, graph);
-    (void)kap_engine_await_task(s->tasks->opt.engine, s->def->id, INT64_MAX); /* see kap_fill_recover() */
-    const bool waits = kap_fill_begin(s->tasks->fills, s->def, graph, &s->from, &s->fill);
+    (void)kap_engine_await_task(s->tasks->opt.engine, s->def->id, INT64_MAX); /* see kap_backfill_recover() */
+    const bool waits = kap_backfill_begin(s->tasks->fills, s->def, graph, &s->from, &s->fill);
     const enum kap_status st = waits && !s->from.held.recovery ? KAP_OK : start_in_engine(s, graph);
     kap_graph_unref(graph);
     return st;
@@ -193,9 +194,9 @@ static void fill_first(struct start *s)
     s->is_filled_first = true;
     s->from = (struct kap_task_begin){ 0 };
     if (is_wanted(s))
-        kap_fill_queue(s->tasks->fills, s->fill);
+        kap_backfill_queue(s->tasks->fills, s->fill);
     else
-        kap_fill_drop(s->fill);
+        kap_backfill_drop(s->fill);
 }
 
 static bool is_shown_as_starting(struct kap_tasks *t, struct kap_str id)
@@ -223,7 +224,7 @@ static void report_late(const struct start *s)
 
 static void start_free(struct start *s)
 {
-    kap_hold_free(s->hold);
+    kap_input_buffer_free(s->hold);
     if (s->from.release)
         s->from.release(s->from.release_ctx);
     kap_definition_unref(s->def);
@@ -329,7 +330,7 @@ static void set_aside(struct start *s)
     struct kap_tasks *t = s->tasks;
     const struct kap_definition *def = s->def;
     if (def->type == KAP_TASK_STREAM && !s->from.held.hold)
-        s->hold = kap_engine_hold(t->opt.engine, def->dbrps, def->ndbrps);
+        s->hold = kap_engine_buffer_input(t->opt.engine, def->dbrps, def->ndbrps);
     s->generation = kap_tasks_running(t, def->id).generation;
     kap_tasks_set_error(t, def->id, STILL_STARTING);
     kap_log(KAP_LOG_WARN, "task_store", "task takes long to start and is set aside", kap_kv_n("task", def->id));
@@ -407,11 +408,11 @@ static bool await_aside(struct kap_starts *all, struct kap_str id)
 enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
 {
     if (!t->opt.engine ||
-        (!kap_fills_has(t->fills, id) && !kap_tasks_is_aside(t, id) && kap_engine_await_task(t->opt.engine, id, 0)))
+        (!kap_backfills_has(t->fills, id) && !kap_tasks_is_aside(t, id) && kap_engine_await_task(t->opt.engine, id, 0)))
         return KAP_OK;
     const struct kap_task_request *request = KAP_STEAL(t->request); /* what others do now is not part of it */
     kap_unlock(&t->change);
-    kap_fills_await(t->fills, id);
+    kap_backfills_await(t->fills, id);
     const bool in_time = await_aside(t->starts, id) && kap_engine_await_task(t->opt.engine, id, PATIENCE_NS);
     kap_lock(&t->change);
     t->request = request;

@@ -146,15 +146,15 @@ void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_n
     kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
-        e->running = (struct kap_running){ .run_ns = run_ns, .graph = graph, .generation = ++t->generation };
+        e->running = (struct kap_running_task){ .run_ns = run_ns, .graph = graph, .generation = ++t->generation };
     kap_unlock(&t->lock);
 }
 
-struct kap_running kap_tasks_running(struct kap_tasks *t, struct kap_str id)
+struct kap_running_task kap_tasks_running(struct kap_tasks *t, struct kap_str id)
 {
     kap_lock(&t->lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    const struct kap_running r = e ? e->running : (struct kap_running){ 0 };
+    const struct kap_running_task r = e ? e->running : (struct kap_running_task){ 0 };
     kap_unlock(&t->lock);
     return r;
 }
@@ -177,7 +177,7 @@ int64_t kap_tasks_next_run(struct kap_tasks *t, struct kap_str id)
     return run_ns;
 }
 
-void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving)
+void kap_tasks_set_replica_status(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving)
 {
     kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);

@@ -24,7 +24,7 @@ enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct ka
     t->save_due = kap_map_new();
     t->queue_end = &t->queue;
     t->starts = kap_starts_new();
-    t->fills = kap_fills_new(t);
+    t->fills = kap_backfills_new(t);
     kap_mutex_init(&t->change, "tasks/task:change");
     kap_mutex_init(&t->lock, "tasks/task");
     kap_mutex_init(&t->queue_lock, "tasks/task:queue");
@@ -33,7 +33,7 @@ enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct ka
         st = kap_tasks_keep_start(t, err);
     if (st != KAP_OK) {
         kap_tasks_unregister(t);
-        kap_fills_free(t->fills);
+        kap_backfills_free(t->fills);
         (void)kap_starts_free(t->starts);
         free_all(t);
         return st;
@@ -74,7 +74,7 @@ bool kap_tasks_free(struct kap_tasks *t)
         kap_engine_on_failure(t->opt.engine, NULL, NULL);
     kap_timer_stop(&t->applier);
     (void)kap_tasks_apply_changes(t);
-    kap_fills_free(t->fills);
+    kap_backfills_free(t->fills);
     if (!kap_starts_free(t->starts))
         return false;
     free_all(t);

@@ -24,8 +24,8 @@ struct kap_input_log;
 struct kap_task_copy;
 struct kap_task_begin;
 
-/* Stream tasks that begin without the state of another member get it from the past: see tasks/fill.c. */
-struct kap_task_filling {
+/* Stream tasks that begin without the state of another member get it from the past: see tasks/backfill.c. */
+struct kap_task_backfill {
     struct kap_influxdb *influxdb;       /* NULL: they are not filled */
     struct kap_input_log *log;           /* NULL: there is none */
     const struct kap_services *services; /* of nodes */
@@ -90,7 +90,7 @@ struct kap_tasks_options {
     const char *checkpoints;
     const char *data_dir; /* for the positions of tasks (tasks/positions.c). Borrowed. NULL: they are not kept */
     int64_t checkpoint_interval_ns;
-    struct kap_task_filling fill;
+    struct kap_task_backfill fill;
 };
 
 const struct kap_registry *kap_tasks_registry(const struct kap_tasks *t);
@@ -117,14 +117,14 @@ void kap_tasks_replace(struct kap_tasks *t);
 void kap_tasks_catch_up(struct kap_tasks *t);
 
 /* What this member has of a task. */
-enum kap_task_presence {
-    KAP_TASK_ABSENT,  /* nothing: not placed here, disabled, failed */
-    KAP_TASK_SEEKING, /* waits for its state: see kap_tasks_options.seeks */
-    KAP_TASK_PRESENT, /* runs */
-    KAP_TASK_LEAVING, /* runs until others have it */
+enum kap_replica_status {
+    KAP_TASK_ABSENT,         /* nothing: not placed here, disabled, failed */
+    KAP_TASK_AWAITING_STATE, /* waits for its state: see kap_tasks_options.seeks */
+    KAP_TASK_PRESENT,        /* runs */
+    KAP_TASK_LEAVING,        /* runs until others have it */
 };
 struct kap_task_here {
-    enum kap_task_presence presence;
+    enum kap_replica_status presence;
     int64_t run_ns;
     int64_t sought_ns; /* seeking: the run with which it began to seek. A change of the task gives it a later one */
     uint64_t graph;    /* fingerprint of what its state means something to */
@@ -137,11 +137,11 @@ struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id);
 int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id);
 
 struct kap_task_begin {
-    struct kap_str state; /* of another member; "" with has_state: it was empty */
-    bool has_state;       /* false: this member's latest checkpoint, if there is one */
-    int64_t run_ns;       /* with has_state: the run that the state is of */
-    int64_t since_ns;     /* the position of a task without a checkpoint; 0: the beginning of its run */
-    struct kap_held held; /* and what came since, but for what the state has seen */
+    struct kap_str state;           /* of another member; "" with has_state: it was empty */
+    bool has_state;                 /* false: this member's latest checkpoint, if there is one */
+    int64_t run_ns;                 /* with has_state: the run that the state is of */
+    int64_t since_ns;               /* the position of a task without a checkpoint; 0: the beginning of its run */
+    struct kap_buffered_input held; /* and what came since, but for what the state has seen */
     int64_t held_ns;    /* the position in the input log after which it is held; 0: since a moment ago, or not at all */
     int64_t queried_ns; /* of a batch task: see struct kap_batch_past; 0: not known */
     int64_t enabled_ns; /* of a batch task that was reloaded: when it was enabled. The start sets it */
@@ -155,9 +155,10 @@ struct kap_task_begin {
     void (*release)(void *ctx);
     void *release_ctx;
 };
-void kap_task_select_held(struct kap_hold *h, struct kap_graph *graph); /* the measurements that the task reads */
+void kap_task_select_held(struct kap_input_buffer *h,
+                          struct kap_graph *graph); /* the measurements that the task reads */
 /* Whether tasks without a state get it from the past. One member does so, and the others take the state from there. */
-bool kap_tasks_fill(const struct kap_tasks *t);
+bool kap_tasks_backfill(const struct kap_tasks *t);
 /* Starts a task that seeks. False: it has been stopped or started anew meanwhile, or the state is of an earlier run. */
 bool kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t sought_ns, const struct kap_task_begin *from);
 /* Ends a task that leaves, or that seeks although it is not placed here. A member that keeps copies is to keep its own
@@ -176,7 +177,7 @@ enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, const struct kap_saved_
 /* Enabled tasks: where they read from, and since when they run. In byte order of their IDs. */
 struct kap_task_input {
     struct kap_str id;
-    enum kap_task_presence presence;
+    enum kap_replica_status presence;
     int64_t run_ns;
     const struct kap_dbrp *dbrps;
     size_t ndbrps;
@@ -194,8 +195,8 @@ void kap_tasks_each_failed(struct kap_tasks *t, void (*fn)(void *ctx, struct kap
 void kap_tasks_disable_all(struct kap_tasks *t);
 
 /* How an answer is to look. */
-struct kap_task_stats; /* stream/runtime/stats.h */
-struct kap_task_known; /* tasks/activity.h */
+struct kap_task_stats;         /* stream/runtime/stats.h */
+struct kap_task_cluster_facts; /* tasks/activity.h */
 struct kap_task_view {
     bool raw_script; /* script-format=raw */
     bool dot_labels; /* dot-view=labels */
@@ -211,7 +212,7 @@ struct kap_task_view {
     const struct kap_str *elsewhere; /* lists: IDs of tasks that execute at other members, in byte order */
     size_t nelsewhere;
     /* What the cluster knows of a task, for its activity; NULL: nothing is asked. */
-    const struct kap_task_known *(*known)(void *ctx, struct kap_str id);
+    const struct kap_task_cluster_facts *(*known)(void *ctx, struct kap_str id);
     void *known_ctx;
 };
 

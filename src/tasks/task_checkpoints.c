@@ -1,9 +1,9 @@
 /* Keeping the state of running tasks over restarts and reloads.
  *
- * A task is saved if its state has changed, also at a reload; large states less often (postponing.c). With task-redundancy each stream task is saved, so the
+ * A task is saved if its state has changed, also at a reload; large states less often (checkpoint_deferral.c). With task-redundancy each stream task is saved, so the
  * age of a copy shows whether it is outdated. A task that has taken or recovered a state is saved at once. While a
- * script changes, the task's input is held (kap_engine_hold_after). Deleting a task discards its state; that of a
- * disabled one is kept for a minute (parked.c). */
+ * script changes, the task's input is held (kap_engine_buffer_input_after). Deleting a task discards its state; that of a
+ * disabled one is kept for a minute (parked_state.c). */
 #include "tasks/internal.h"
 
 #include "base/duration.h"
@@ -113,7 +113,7 @@ bool kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, stru
 void kap_tasks_pause(struct kap_tasks *t, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
-    const struct kap_running r = kap_tasks_running(t, id);
+    const struct kap_running_task r = kap_tasks_running(t, id);
     struct kap_error err;
     if (r.seeking || kap_tasks_is_aside(t, id)) { /* what is on disk is still all there is */
         kap_tasks_halted(t, id);
@@ -189,7 +189,7 @@ static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint6
 
 struct saving { /* a checkpoint that is written, and not committed */
     struct kap_str id;
-    struct kap_running running;
+    struct kap_running_task running;
     uint64_t moves;
     struct kap_log_mark mark;
     enum kap_status status; /* KAP_ENOTFOUND: the task has no state */

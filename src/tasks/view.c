@@ -199,7 +199,7 @@ static void write_cost(struct kap_json *j, const struct viewed *v)
 
 static void write_activity(struct kap_json *j, const struct viewed *v)
 {
-    const struct kap_task_known *known = v->view->known ? v->view->known(v->view->known_ctx, v->def->id) : NULL;
+    const struct kap_task_cluster_facts *known = v->view->known ? v->view->known(v->view->known_ctx, v->def->id) : NULL;
     struct kap_task_activity activity;
     if (v->running) {
         kap_task_activity_of(&v->stats, &activity);

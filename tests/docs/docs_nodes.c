@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/data/line.h"
 #include "lang/pipeline/bind.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
@@ -135,7 +135,7 @@ static struct kap_str uncomment(struct kap_str line)
     return KAP_STR("");
 }
 
-static enum kap_status open_rig(const struct example *x, struct kap_buf *out, struct kap_rig **ret,
+static enum kap_status open_rig(const struct example *x, struct kap_buf *out, struct kap_runner **ret,
                                 struct kap_error *err)
 {
     static struct kap_services services;
@@ -162,13 +162,14 @@ static enum kap_status open_rig(const struct example *x, struct kap_buf *out, st
     services.loopback = loopback;
     services.influxdb_write = influxdb_write;
     services.http = http;
-    st = kap_rig_new(g, &(struct kap_rig_options){ .task = KAP_STR("example"), .services = &services }, ret, err);
+    st = kap_runner_new(g, &(struct kap_runner_options){ .task = KAP_STR("example"), .services = &services }, ret, err);
     kap_graph_unref(g);
     return st;
 }
 
 /* The lines of a batch, or of a write, up to the next directive. */
-static enum kap_status feed_lines(struct kap_rig *rig, struct kap_str *rest, const char *batch, struct kap_error *err)
+static enum kap_status feed_lines(struct kap_runner *rig, struct kap_str *rest, const char *batch,
+                                  struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct kap_str line;
@@ -180,21 +181,21 @@ static enum kap_status feed_lines(struct kap_rig *rig, struct kap_str *rest, con
             kap_buf_addf(&lines, "%.*s\n", KAP_STR_ARG(text));
     }
     if (!batch)
-        return kap_rig_write(rig, "telegraf", "autogen", lines.p ? lines.p : "", err);
+        return kap_runner_write(rig, "telegraf", "autogen", lines.p ? lines.p : "", err);
     char name[64] = "", tags[64] = "";
     long long time_ns = 0;
     if (sscanf(batch, "%lld %63s %63s", &time_ns, name, tags) < 2) /* NOLINT(cert-err34-c) */
         return kap_fail(err, KAP_EINVAL, "batch TIME NAME TAGS");
-    const char *query = kap_rig_node(rig, "query1")       ? "query1"
-                        : kap_rig_node(rig, "queryProm1") ? "queryProm1"
-                                                          : "queryFlux1";
-    KAP_TRY(kap_rig_write_batch(rig, query, name, time_ns, tags, lines.p ? lines.p : "", err));
-    if (kap_rig_node(rig, "rule2")) /* Each batch is a whole response. */
-        kap_rig_answered(rig, query, time_ns);
+    const char *query = kap_runner_node(rig, "query1")       ? "query1"
+                        : kap_runner_node(rig, "queryProm1") ? "queryProm1"
+                                                             : "queryFlux1";
+    KAP_TRY(kap_runner_write_batch(rig, query, name, time_ns, tags, lines.p ? lines.p : "", err));
+    if (kap_runner_node(rig, "rule2")) /* Each batch is a whole response. */
+        kap_runner_answered(rig, query, time_ns);
     return KAP_OK;
 }
 
-static enum kap_status feed(struct kap_rig *rig, struct kap_str input, struct kap_error *err)
+static enum kap_status feed(struct kap_runner *rig, struct kap_str input, struct kap_error *err)
 {
     struct kap_str rest = input, line;
     while (rest.n) {
@@ -204,7 +205,7 @@ static enum kap_status feed(struct kap_rig *rig, struct kap_str input, struct ka
         if (kap_str_has_prefix(text, KAP_STR("advance "))) {
             int64_t ns;
             KAP_TRY(kap_duration_parse_influx(kap_strn(text.p + 8, text.n - 8), &ns, err));
-            kap_rig_advance(rig, kap_rig_now(rig) + ns);
+            kap_runner_advance(rig, kap_runner_now(rig) + ns);
             rest = after;
         } else if (kap_str_has_prefix(text, KAP_STR("batch "))) {
             KAP_AUTO_FREE char *batch = kap_strndup(text.p + 6, text.n - 6);
@@ -219,17 +220,17 @@ static enum kap_status feed(struct kap_rig *rig, struct kap_str input, struct ka
 
 static enum kap_status run_example(const struct example *x, struct kap_buf *out, struct kap_error *err)
 {
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     KAP_TRY(open_rig(x, out, &rig, err));
     KAP_AUTO_FREE char *node = kap_strndup(x->node.p, x->node.n);
     enum kap_status st = KAP_OK;
-    if (kap_rig_node(rig, node))
-        kap_rig_collect(rig, node, out);
+    if (kap_runner_node(rig, node))
+        kap_runner_collect(rig, node, out);
     else
         st = kap_fail(err, KAP_EINVAL, "there is no node %s", node);
     if (st == KAP_OK)
         st = feed(rig, x->input, err);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     return st;
 }
 

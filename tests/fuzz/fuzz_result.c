@@ -1,7 +1,7 @@
 /* Answers of InfluxDB: however the text is cut, the same series come out or the same mistake is found. */
 #include "base/mem.h"
-#include "net/influxdb/blame.h"
-#include "net/influxdb/cut.h"
+#include "net/influxdb/rejected_lines.h"
+#include "net/influxdb/split_lines.h"
 #include "net/influxdb/query.h"
 
 #include <stdlib.h>
@@ -37,7 +37,7 @@ static void check_blame(struct kap_str text)
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, blamed = { 0 }, others = { 0 };
     const struct kap_str response = kap_take_line(&text);
     kap_add_lines_in_ns(&lines, text, KAP_STR("m"));
-    kap_blame_lines(kap_buf_str(&lines), response, &blamed, &others);
+    kap_find_rejected_lines(kap_buf_str(&lines), response, &blamed, &others);
     if (blamed.n + others.n != lines.n)
         abort();
 }

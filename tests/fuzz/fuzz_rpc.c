@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "protocol/members/member.h"
-#include "protocol/delivery/impl.h"
+#include "protocol/replicated_log/impl.h"
 #include "net/rpc/rpc.h"
 #include <stdlib.h>
 
@@ -19,7 +19,7 @@ struct driver {
     int64_t now_ns;
     uint64_t tokens[ANSWERS]; /* stores that wait for their answer */
     size_t n_tokens;
-    struct kap_delivery_key keys[ANSWERS]; /* deliveries that do */
+    struct kap_replog_key keys[ANSWERS]; /* deliveries that do */
     size_t n_keys;
     struct kap_catalog *catalog;
     struct kap_members *members;
@@ -204,21 +204,21 @@ static void at_the_cores(struct driver *d, const struct kap_clock *clock, uint8_
 
 /* ---- delivery of alert events ---- */
 
-static void event_encode(void *ctx, const struct kap_delivery_event *ev, struct kap_buf *ret)
+static void event_encode(void *ctx, const struct kap_replog_event *ev, struct kap_buf *ret)
 {
     (void)ctx, (void)ev;
     kap_buf_adds(ret, "event");
 }
 
-static void *event_accept(void *ctx, const struct kap_delivery_event *ev, struct kap_delivery_handlers *ret)
+static void *event_accept(void *ctx, const struct kap_replog_event *ev, struct kap_replog_handlers *ret)
 {
     (void)ctx;
-    kap_delivery_add_handler(ret, KAP_STR("h0"));
-    kap_delivery_add_handler(ret, KAP_STR("h1"));
+    kap_replog_add_handler(ret, KAP_STR("h0"));
+    kap_replog_add_handler(ret, KAP_STR("h1"));
     return ev->form;
 }
 
-static void *event_form(void *ctx, const struct kap_delivery_event *ev)
+static void *event_form(void *ctx, const struct kap_replog_event *ev)
 {
     (void)ev;
     return ctx; /* any pointer will do */
@@ -235,14 +235,14 @@ static void event_release(void *ctx, void *form)
     expect(form == ctx);
 }
 
-static void event_deliver(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler)
+static void event_deliver(void *ctx, const struct kap_replog_event *ev, struct kap_str handler)
 {
     struct driver *d = ctx;
     if (kap_str_eq(handler, KAP_STR("h0")) && d->n_keys < ANSWERS)
         d->keys[d->n_keys++] = ev->key;
 }
 
-static bool event_withdraw(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler)
+static bool event_withdraw(void *ctx, const struct kap_replog_event *ev, struct kap_str handler)
 {
     (void)ctx, (void)ev;
     return kap_str_eq(handler, KAP_STR("h1"));
@@ -265,19 +265,19 @@ static void topic_drop(void *ctx, struct kap_str topic)
     (void)ctx, (void)topic;
 }
 
-static void event_store(void *ctx, const struct kap_delivery_store *op)
+static void event_store(void *ctx, const struct kap_replog_store *op)
 {
     (void)ctx, (void)op;
 }
 
-static void event_notice(void *ctx, const struct kap_delivery_notice *n)
+static void event_notice(void *ctx, const struct kap_replog_notice *n)
 {
     (void)ctx;
     expect(n->text != NULL);
 }
 
 /* What a member says that knows this process: a head, and parts that are not to be trusted. */
-static void say(struct kap_delivery *core, uint64_t number, enum role role, struct kap_str parts)
+static void say(struct kap_replog *core, uint64_t number, enum role role, struct kap_str parts)
 {
     enum { PROCESS = 7 };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -293,53 +293,52 @@ static void say(struct kap_delivery *core, uint64_t number, enum role role, stru
     for (size_t i = 0; i < KAP_COUNT(rest); i++)
         put_number(&b, rest[i]);
     kap_buf_add(&b, parts);
-    kap_delivery_message(core, KAP_STR(PEER), kap_buf_str(&b));
+    kap_replog_message(core, KAP_STR(PEER), kap_buf_str(&b));
 }
 
 static void at_the_delivery(struct driver *d, const struct kap_clock *clock, struct kap_str bytes)
 {
-    const struct kap_delivery_io io = { .send = io_send,
-                                        .encode = event_encode,
-                                        .accept = event_accept,
-                                        .decode = event_form,
-                                        .latest = event_latest,
-                                        .release = event_release,
-                                        .deliver = event_deliver,
-                                        .withdraw = event_withdraw,
-                                        .state_get = state_get,
-                                        .state_set = state_set,
-                                        .topic_drop = topic_drop,
-                                        .store = event_store,
-                                        .notice = event_notice,
-                                        .ctx = d };
-    const struct kap_delivery_config config = {
+    const struct kap_replog_io io = { .send = io_send,
+                                      .encode = event_encode,
+                                      .accept = event_accept,
+                                      .decode = event_form,
+                                      .latest = event_latest,
+                                      .release = event_release,
+                                      .deliver = event_deliver,
+                                      .withdraw = event_withdraw,
+                                      .state_get = state_get,
+                                      .state_set = state_set,
+                                      .topic_drop = topic_drop,
+                                      .store = event_store,
+                                      .notice = event_notice,
+                                      .ctx = d };
+    const struct kap_replog_config config = {
         .self = KAP_STR(SELF), .clock = clock, .seed = 1, .persist_states = true
     };
     const struct kap_member_life peer = { KAP_STR(PEER), KAP_LIFE_ALIVE };
     const enum role role = bytes.n && bytes.p[0] & 1 ? LEADS : OUTSIDE;
-    struct kap_delivery *core = kap_delivery_new(&config, &io);
-    kap_delivery_members(core, &peer, 1);
-    kap_delivery_message(core, KAP_STR(PEER), bytes);
+    struct kap_replog *core = kap_replog_new(&config, &io);
+    kap_replog_members(core, &peer, 1);
+    kap_replog_message(core, KAP_STR(PEER), bytes);
     for (uint64_t i = 0; i < 60; i++) {
-        const struct kap_delivery_event ev = { .source = { 1, i % 3 },
-                                               .topic = KAP_STR("t"),
-                                               .id = KAP_STR("id"),
-                                               .time_ns = (int64_t)i,
-                                               .level = 3,
-                                               .form = d };
-        (void)kap_delivery_submit(core, &ev, NULL);
+        const struct kap_replog_event ev = { .source = { 1, i % 3 },
+                                             .topic = KAP_STR("t"),
+                                             .id = KAP_STR("id"),
+                                             .time_ns = (int64_t)i,
+                                             .level = 3,
+                                             .form = d };
+        (void)kap_replog_submit(core, &ev, NULL);
         say(core, i + 1, role, i % 8 == 5 ? bytes : KAP_STR(""));
         for (size_t k = 0; k < d->n_keys; k++)
-            (void)kap_delivery_outcome(core, d->keys[k], KAP_STR("h0"),
-                                       k % 3 ? KAP_DELIVERY_FAILED : KAP_DELIVERY_SENT);
+            (void)kap_replog_outcome(core, d->keys[k], KAP_STR("h0"), k % 3 ? KAP_DELIVERY_FAILED : KAP_DELIVERY_SENT);
         d->n_keys = 0;
         d->now_ns += 200 * KAP_MS;
-        kap_delivery_tick(core);
+        kap_replog_tick(core);
     }
-    kap_delivery_leave(core);
-    kap_delivery_tick(core);
-    kap_delivery_save(core);
-    kap_delivery_free(core);
+    kap_replog_leave(core);
+    kap_replog_tick(core);
+    kap_replog_save(core);
+    kap_replog_free(core);
 }
 
 static void at_the_frames(struct kap_str bytes)

@@ -15,9 +15,9 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* Parentheses and commas may be needless, and layout is no token. */
-static struct kap_token next_token(struct kap_lexer *l)
+static struct kap_tick_token next_token(struct kap_lexer *l)
 {
-    struct kap_token t;
+    struct kap_tick_token t;
     do
         t = kap_lexer_next(l);
     while (t.type == KAP_TOKEN_LPAREN || t.type == KAP_TOKEN_RPAREN || t.type == KAP_TOKEN_COMMA);
@@ -31,7 +31,7 @@ static void check_format(const struct kap_tick_script *s, struct kap_str text)
     struct kap_arena *a = kap_arena_new();
     KAP_AUTO_BUF struct kap_buf once = { 0 };
     struct kap_lexer before, after;
-    struct kap_token x, y;
+    struct kap_tick_token x, y;
     kap_tick_format(s, &once);
     if (kap_tick_parse(kap_buf_str(&once), &again, &err) != KAP_OK) {
         (void)fprintf(stderr, "formatted script does not parse: %s\n%.*s\n", err.msg, KAP_STR_ARG(kap_buf_str(&once)));

@@ -10,7 +10,7 @@
 #include "inputs/scraping/discovery.h"
 #include "lang/lambda/lambda.h"
 #include "stream/nodes/nodes.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "tasks/files.h"
 #include "lang/template/template.h"
 #include "lang/tick/tick.h"
@@ -46,10 +46,10 @@ static void ignore(void *ctx, int line, int character, const char *message)
 /* Opens all nodes, as a task that is enabled does. */
 static enum kap_status start(struct kap_graph *graph, struct kap_error *err)
 {
-    const struct kap_rig_options options = { .now_ns = 0 };
-    struct kap_rig *rig;
-    KAP_TRY(kap_rig_new(graph, &options, &rig, err));
-    kap_rig_free(rig);
+    const struct kap_runner_options options = { .now_ns = 0 };
+    struct kap_runner *rig;
+    KAP_TRY(kap_runner_new(graph, &options, &rig, err));
+    kap_runner_free(rig);
     return KAP_OK;
 }
 

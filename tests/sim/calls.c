@@ -2,7 +2,7 @@
 #include "members_impl.h"
 
 #include "base/mem.h"
-#include "protocol/delivery/calls.h"
+#include "protocol/replicated_log/calls.h"
 #include "../unit/test.h"
 #include <stdarg.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 enum { CALLS = 600, REPLAYED = 10 /* calls that a replica goes through again after a start */ };
 
 struct replica {
-    struct kap_delivery_call call;
+    struct kap_replog_call call;
     enum { IDLE, WAITS, IS_ASSIGNED, KNOWS, CALLS_OUT } step;
     int life, at;
     int64_t ends_at;
@@ -32,7 +32,7 @@ struct world {
     int made[CALLS], attempts;
 };
 
-static void on_answer(struct kap_delivery_call *call, bool is_known)
+static void on_answer(struct kap_replog_call *call, bool is_known)
 {
     struct replica *r = (struct replica *)(void *)call;
     assert_int_equal(r->step, WAITS);
@@ -62,7 +62,7 @@ static void end_call(const struct world *w, struct node *n, struct replica *r)
     put_data(&expected, r->call.response.code, w->bytes);
     assert_true(kap_str_eq(kap_buf_str(&expected), kap_buf_str(&r->call.response.data)));
     r->codes[r->at++] = r->call.response.code;
-    kap_delivery_end_call(n->core, &r->call, r->step == CALLS_OUT && !r->fails);
+    kap_replog_end_call(n->core, &r->call, r->step == CALLS_OUT && !r->fails);
     kap_buf_done(&r->call.response.data);
     r->step = IDLE;
 }
@@ -96,23 +96,23 @@ static void step_replica(struct world *w, struct node *n, struct replica *r)
         r->step = WAITS;
         r->has_passed = true;
         r->passed++;
-        kap_delivery_pass_call(n->core, &r->call, 0);
+        kap_replog_pass_call(n->core, &r->call, 0);
     }
     if (r->step == IS_ASSIGNED)
         call_out(w, r);
     if (r->step == CALLS_OUT && !w->bytes && elapsed_ns(w) - KAP_S >= r->ends_at) {
         r->step = WAITS;
-        kap_delivery_confirm_call(n->core, &r->call);
+        kap_replog_confirm_call(n->core, &r->call);
     }
     if (r->step == KNOWS || (r->step == CALLS_OUT && elapsed_ns(w) >= r->ends_at))
         end_call(w, n, r);
     if (r->step == IDLE && r->at < calls_due(w) && !n->leaves) {
         const int name = r->at / w->equal;
-        r->call = (struct kap_delivery_call){ kap_str_hash(kap_strn((const char *)&name, sizeof name)), 1, MOST_NS,
-                                              on_answer };
+        r->call = (struct kap_replog_call){ kap_str_hash(kap_strn((const char *)&name, sizeof name)), 1, MOST_NS,
+                                            on_answer };
         r->step = WAITS;
         r->has_passed = false;
-        kap_delivery_begin_call(n->core, &r->call);
+        kap_replog_begin_call(n->core, &r->call);
     }
     node_settle(n);
 }
@@ -188,9 +188,9 @@ TEST(rows_release_the_ticks_of_a_cluster_without_writes)
         const int64_t before_ns = members_latest_entry(m, 0).clock_ns;
         struct replica r = { .call = { 1, 1, MOST_NS, on_answer }, .step = WAITS };
         members_tick(m, 0, false);
-        kap_delivery_begin_call(m->nodes[0].core, &r.call);
+        kap_replog_begin_call(m->nodes[0].core, &r.call);
         kap_buf_adds(&r.call.response.data, "rows");
-        kap_delivery_end_call(m->nodes[0].core, &r.call, true);
+        kap_replog_end_call(m->nodes[0].core, &r.call, true);
         kap_buf_done(&r.call.response.data);
         members_run(m, 4 * KAP_S);
         assert_int_equal(members_latest_entry(m, 0).clock_ns == before_ns, had_writes);

@@ -8,7 +8,7 @@
 
 enum { SOURCES = 20, LINK_BYTES = 3 << 19 };
 #define EVERY (500 * KAP_MS)
-#define RULE(name) (1U << KAP_DELIVERY_##name)
+#define RULE(name) (1U << KAP_REPLOG_##name)
 
 /* What happens to members while events arrive. */
 struct scenario {
@@ -1160,32 +1160,32 @@ TEST(each_rule_is_needed)
     if (!SIM_MANY_RUNS)
         skip();
     static const char *const rules[] = {
-        [KAP_DELIVERY_OUTPUT_ID] = "IDs of outputs",
-        [KAP_DELIVERY_LEVEL] = "levels",
-        [KAP_DELIVERY_RESUME] = "continuing the IDs of the log",
-        [KAP_DELIVERY_STATE_GAP] = "waiting before a state transfer",
-        [KAP_DELIVERY_LATE_DATA] = "waiting with late data",
-        [KAP_DELIVERY_COMMIT] = "members that have an event",
-        [KAP_DELIVERY_IN_ORDER] = "members that know the end of the previous delivery",
-        [KAP_DELIVERY_LEASE] = "the lease",
-        [KAP_DELIVERY_WAIT_FOR_OTHERS] = "waiting for members of another view",
-        [KAP_DELIVERY_ONE_VIEW] = "one view of two",
-        [KAP_DELIVERY_CLAIM_ANSWERS] = "log entries from the others for a new leader",
-        [KAP_DELIVERY_ONE_LEADER] = "followers that refuse others while they hear the leader",
-        [KAP_DELIVERY_HAND_OVER] = "handing over the lead",
-        [KAP_DELIVERY_SETTLED] = "joining members' deliveries",
-        [KAP_DELIVERY_NEWEST_AGAIN] = "the newest event once more",
-        [KAP_DELIVERY_LATE_OUTCOME] = "late outcomes",
-        [KAP_DELIVERY_OTHER_ROUTE] = "deliveries by another member",
-        [KAP_DELIVERY_RELAY] = "relays",
-        [KAP_DELIVERY_RESEND] = "repeated messages",
-        [KAP_DELIVERY_RULES] = "the check when an endpoint is reached",
+        [KAP_REPLOG_OUTPUT_ID] = "IDs of outputs",
+        [KAP_REPLOG_LEVEL] = "levels",
+        [KAP_REPLOG_RESUME] = "continuing the IDs of the log",
+        [KAP_REPLOG_STATE_GAP] = "waiting before a state transfer",
+        [KAP_REPLOG_LATE_DATA] = "waiting with late data",
+        [KAP_REPLOG_COMMIT] = "members that have an event",
+        [KAP_REPLOG_IN_ORDER] = "members that know the end of the previous delivery",
+        [KAP_REPLOG_LEASE] = "the lease",
+        [KAP_REPLOG_WAIT_FOR_OTHERS] = "waiting for members of another view",
+        [KAP_REPLOG_ONE_VIEW] = "one view of two",
+        [KAP_REPLOG_CLAIM_ANSWERS] = "log entries from the others for a new leader",
+        [KAP_REPLOG_ONE_LEADER] = "followers that refuse others while they hear the leader",
+        [KAP_REPLOG_HAND_OVER] = "handing over the lead",
+        [KAP_REPLOG_SETTLED] = "joining members' deliveries",
+        [KAP_REPLOG_NEWEST_AGAIN] = "the newest event once more",
+        [KAP_REPLOG_LATE_OUTCOME] = "late outcomes",
+        [KAP_REPLOG_OTHER_ROUTE] = "deliveries by another member",
+        [KAP_REPLOG_RELAY] = "relays",
+        [KAP_REPLOG_RESEND] = "repeated messages",
+        [KAP_REPLOG_RULES] = "the check when an endpoint is reached",
     };
     enum { MOST = 400 };
     int unnoticed = 0;
     for (uint32_t rule = 0; rule < KAP_COUNT(rules); rule++) {
-        const struct members_options o = { .without = rule < KAP_DELIVERY_RULES ? 1U << rule : 0,
-                                           .leaves_at_once = rule == KAP_DELIVERY_RULES };
+        const struct members_options o = { .without = rule < KAP_REPLOG_RULES ? 1U << rule : 0,
+                                           .leaves_at_once = rule == KAP_REPLOG_RULES };
         const char *broken = NULL;
         for (size_t i = 0; i < KAP_COUNT(scenarios) && !broken; i++) {
             bool ok = true;
@@ -1195,8 +1195,8 @@ TEST(each_rule_is_needed)
         }
         int n = 0;
         while (!broken && n < MOST &&
-               (rule == KAP_DELIVERY_LATE_DATA ? run_cuts_without(1000 + (uint64_t)n, o.without, false)
-                                               : run_once(1000 + (uint64_t)n, &o, false)))
+               (rule == KAP_REPLOG_LATE_DATA ? run_cuts_without(1000 + (uint64_t)n, o.without, false)
+                                             : run_once(1000 + (uint64_t)n, &o, false)))
             n++;
         print_message("without %s: %s\n", rules[rule],
                       broken     ? broken

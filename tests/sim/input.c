@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "base/timeouts.h"
-#include "protocol/delivery/input.h"
+#include "protocol/replicated_log/input.h"
 #include "../unit/test.h"
 #include <stdarg.h>
 #include <stdio.h>

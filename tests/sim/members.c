@@ -23,14 +23,14 @@ struct form {
 
 struct delivery {
     struct delivery *next;
-    struct kap_delivery_key key;
+    struct kap_replog_key key;
     int event, handler, number;
     enum { WAITING, CONNECTING, LEFT } state;
     int64_t since;
 };
 
 struct stored_event {
-    struct kap_delivery_key key;
+    struct kap_replog_key key;
     int event;
     char *meta;
     size_t meta_n;
@@ -41,10 +41,10 @@ void node_settle(struct node *n)
 {
     struct kap_str command;
     if (n->core && !n->frozen) {
-        (void)kap_delivery_next_command(n->core, &command); /* There are only those of kap_delivery_flush(). */
+        (void)kap_replog_next_command(n->core, &command); /* There are only those of kap_replog_flush(). */
         input_work(n);
     }
-    sim_wake_at(n->m->sim, n->number, n->core ? kap_delivery_deadline(n->core) : INT64_MAX);
+    sim_wake_at(n->m->sim, n->number, n->core ? kap_replog_deadline(n->core) : INT64_MAX);
 }
 
 static int id_of(const struct members *m, const struct event *e)
@@ -114,7 +114,7 @@ static void then(const struct delivery *del, struct node *n, int64_t in_ns, void
     later(n, in_ns, fn)->delivery = del->number;
 }
 
-static struct delivery **find_delivery(struct node *n, struct kap_delivery_key key, int handler)
+static struct delivery **find_delivery(struct node *n, struct kap_replog_key key, int handler)
 {
     struct delivery **at = &n->queue;
     while (*at && ((*at)->key.lo != key.lo || (*at)->key.hi != key.hi || (*at)->handler != handler))
@@ -153,8 +153,8 @@ static void failed(struct node *n, struct delivery *del)
 {
     const int number = del->number;
     del->state = WAITING;
-    const bool wanted = kap_delivery_outcome(n->core, del->key, kap_str(handler_names[del->handler]),
-                                             KAP_DELIVERY_FAILED);
+    const bool wanted = kap_replog_outcome(n->core, del->key, kap_str(handler_names[del->handler]),
+                                           KAP_DELIVERY_FAILED);
     for (del = n->queue; del && del->number != number;) /* unless it was withdrawn */
         del = del->next;
     if (del && wanted)
@@ -165,7 +165,7 @@ static void failed(struct node *n, struct delivery *del)
 
 static bool is_over(const struct node *n)
 {
-    return kap_delivery_lease(n->core).until_ns < n->m->sim->now_ns;
+    return kap_replog_lease(n->core).until_ns < n->m->sim->now_ns;
 }
 
 static void answered(struct later *l)
@@ -177,10 +177,10 @@ static void answered(struct later *l)
     } else if (n->dark) {
         failed(n, del);
     } else {
-        const struct kap_delivery_key key = del->key;
+        const struct kap_replog_key key = del->key;
         const int handler = del->handler;
         take_out(n, del);
-        kap_delivery_outcome(n->core, key, kap_str(handler_names[handler]), KAP_DELIVERY_SENT);
+        kap_replog_outcome(n->core, key, kap_str(handler_names[handler]), KAP_DELIVERY_SENT);
     }
 }
 
@@ -218,10 +218,11 @@ static void connect_to(struct later *l)
         failed(n, del);
         return;
     }
-    const struct kap_delivery_lease lease = kap_delivery_lease(n->core);
-    const struct kap_caution caution = { lease.careful_ns, lease.since_ns };
-    const int64_t wait = m->options.leaves_at_once ? 0
-                                                   : kap_reach_wait(&n->reach[del->handler], &caution, m->sim->now_ns);
+    const struct kap_replog_lease lease = kap_replog_lease(n->core);
+    const struct kap_reachability_rule caution = { lease.careful_ns, lease.since_ns };
+    const int64_t wait = m->options.leaves_at_once
+                             ? 0
+                             : kap_reachability_wait(&n->reach[del->handler], &caution, m->sim->now_ns);
     if (wait > 0 || (is_over(n) && !m->options.leaves_at_once)) {
         del->state = WAITING;
         then(del, n, KAP_MAX(wait, AGAIN_NS), attempt);
@@ -249,7 +250,7 @@ static void attempt(struct later *l)
     connect_to(l);
 }
 
-static int index_of(const struct kap_delivery_event *ev)
+static int index_of(const struct kap_replog_event *ev)
 {
     int event;
     if (ev->form)
@@ -258,7 +259,7 @@ static int index_of(const struct kap_delivery_event *ev)
     return event;
 }
 
-static void deliver(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler)
+static void deliver(void *ctx, const struct kap_replog_event *ev, struct kap_str handler)
 {
     struct node *n = ctx;
     const struct delivery *same = *find_delivery(n, ev->key, handler.p[1] - '0');
@@ -274,7 +275,7 @@ static void deliver(void *ctx, const struct kap_delivery_event *ev, struct kap_s
     then(del, n, 200 * KAP_US, attempt);
 }
 
-static bool withdraw(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler)
+static bool withdraw(void *ctx, const struct kap_replog_event *ev, struct kap_str handler)
 {
     struct node *n = ctx;
     struct delivery **at = find_delivery(n, ev->key, handler.p[1] - '0'), *del = *at;
@@ -296,7 +297,7 @@ static struct form *form_of(const struct members *m, int event)
     return f;
 }
 
-static void encode(void *ctx, const struct kap_delivery_event *ev, struct kap_buf *ret)
+static void encode(void *ctx, const struct kap_replog_event *ev, struct kap_buf *ret)
 {
     const struct node *n = ctx;
     const int event = index_of(ev);
@@ -305,7 +306,7 @@ static void encode(void *ctx, const struct kap_delivery_event *ev, struct kap_bu
         kap_buf_addc(ret, 'x');
 }
 
-static void *accept(void *ctx, const struct kap_delivery_event *ev, struct kap_delivery_handlers *ret)
+static void *accept(void *ctx, const struct kap_replog_event *ev, struct kap_replog_handlers *ret)
 {
     struct node *n = ctx;
     const int event = index_of(ev);
@@ -315,18 +316,18 @@ static void *accept(void *ctx, const struct kap_delivery_event *ev, struct kap_d
     const bool silenced = ev->is_decided ? ev->held_back
                                          : id < FILLED_FROM && n->m->silent_until[id] > n->m->sim->now_ns;
     if (silenced)
-        kap_delivery_hold_back(ret);
+        kap_replog_hold_back(ret);
     n->states[id] = (event + 1) | (silenced ? UNSENT : 0);
     n->m->events[event].silenced |= silenced;
     n->m->events[event].is_repeated |= ev->again && n->m->sim->now_ns - n->m->returned_at < MEMBERS_RETURN_NS;
     if (silenced)
         return ev->form ? ev->form : form_of(n->m, event);
     for (int h = 0; h < MEMBERS_HANDLERS; h++)
-        kap_delivery_add_handler(ret, kap_str(handler_names[h]));
+        kap_replog_add_handler(ret, kap_str(handler_names[h]));
     return ev->form ? ev->form : form_of(n->m, event);
 }
 
-static void accepted_again(void *ctx, const struct kap_delivery_event *ev, const char *const *handlers, size_t count)
+static void accepted_again(void *ctx, const struct kap_replog_event *ev, const char *const *handlers, size_t count)
 {
     const struct node *n = ctx;
     const int event = index_of(ev), id = id_of(n->m, &n->m->events[event]);
@@ -337,7 +338,7 @@ static void accepted_again(void *ctx, const struct kap_delivery_event *ev, const
         n->states[id] = (event + 1) | (ev->held_back ? UNSENT : 0);
 }
 
-static void *decode(void *ctx, const struct kap_delivery_event *ev)
+static void *decode(void *ctx, const struct kap_replog_event *ev)
 {
     const struct node *n = ctx;
     return form_of(n->m, index_of(ev));
@@ -388,7 +389,7 @@ static void topic_drop(void *ctx, struct kap_str topic)
 
 /* ---- the disk: operations are complete at once, which is no worse than a millisecond later ---- */
 
-static struct stored_event *find_stored(struct node *n, struct kap_delivery_key key)
+static struct stored_event *find_stored(struct node *n, struct kap_replog_key key)
 {
     for (size_t i = 0; i < n->nevents; i++)
         if (n->events[i].key.lo == key.lo && n->events[i].key.hi == key.hi)
@@ -396,7 +397,7 @@ static struct stored_event *find_stored(struct node *n, struct kap_delivery_key 
     return NULL;
 }
 
-static void put_event(struct node *n, const struct kap_delivery_store *op)
+static void put_event(struct node *n, const struct kap_replog_store *op)
 {
     KAP_GROW(n->events, n->events_cap, n->nevents + 1);
     struct stored_event *e = &n->events[n->nevents++];
@@ -406,28 +407,28 @@ static void put_event(struct node *n, const struct kap_delivery_store *op)
         e->handlers[op->handlers[i].p[1] - '0'] = true;
 }
 
-static void store(void *ctx, const struct kap_delivery_store *op)
+static void store(void *ctx, const struct kap_replog_store *op)
 {
     struct node *n = ctx;
     struct stored_event *e;
     switch (op->kind) {
-    case KAP_DELIVERY_STORE_EVENT: put_event(n, op); break;
-    case KAP_DELIVERY_STORE_DONE:
+    case KAP_REPLOG_STORE_EVENT: put_event(n, op); break;
+    case KAP_REPLOG_STORE_DONE:
         if ((e = find_stored(n, op->key)))
             e->handlers[op->handler.p[1] - '0'] = false;
         break;
-    case KAP_DELIVERY_STORE_DROP:
+    case KAP_REPLOG_STORE_DROP:
         if ((e = find_stored(n, op->key))) {
             kap_free(e->meta);
             memmove(e, e + 1, (size_t)(n->events + --n->nevents - e) * sizeof *e);
         }
         break;
-    case KAP_DELIVERY_STORE_STATE:
+    case KAP_REPLOG_STORE_STATE:
         memcpy(&n->disk_states[id_number(op->id)], op->blob.p, sizeof *n->disk_states);
         n->disk_index[id_number(op->id)] = op->index;
         break;
-    case KAP_DELIVERY_STORE_TOPIC: memset(n->disk_states, 0, IDS * sizeof *n->disk_states); break;
-    case KAP_DELIVERY_STORE_POSITION:
+    case KAP_REPLOG_STORE_TOPIC: memset(n->disk_states, 0, IDS * sizeof *n->disk_states); break;
+    case KAP_REPLOG_STORE_POSITION:
         kap_free(n->position);
         n->position = kap_strndup(op->blob.p, op->blob.n);
         n->position_n = op->blob.n;
@@ -435,23 +436,23 @@ static void store(void *ctx, const struct kap_delivery_store *op)
     }
 }
 
-static struct kap_delivery_event event_of(const struct node *n, int event)
+static struct kap_replog_event event_of(const struct node *n, int event)
 {
     const struct members *m = n->m;
     const struct event *e = &m->events[event];
     struct form *f = form_of(m, event);
-    return (struct kap_delivery_event){ .source = { 1, (uint64_t)e->source + 1 },
-                                        .topic = kap_str(f->topic),
-                                        .id = kap_str(f->id),
-                                        .time_ns = e->time_ns + n->number * m->options.phase_ns,
-                                        .level = e->level,
-                                        .tells_changes = e->tells_changes,
-                                        .form = f };
+    return (struct kap_replog_event){ .source = { 1, (uint64_t)e->source + 1 },
+                                      .topic = kap_str(f->topic),
+                                      .id = kap_str(f->id),
+                                      .time_ns = e->time_ns + n->number * m->options.phase_ns,
+                                      .level = e->level,
+                                      .tells_changes = e->tells_changes,
+                                      .form = f };
 }
 
 void node_raise(struct node *n, int event, int32_t previous, int64_t after_ns)
 {
-    struct kap_delivery_event ev = event_of(n, event);
+    struct kap_replog_event ev = event_of(n, event);
     struct kap_error err;
     ev.previous = previous;
     ev.replica = n->replica;
@@ -459,7 +460,7 @@ void node_raise(struct node *n, int event, int32_t previous, int64_t after_ns)
     ev.raised_ns = n->m->events[event].raised_ns;
     ev.is_of_entry = n->m->events[event].is_of_entry;
     ev.after_ns = ev.tells_changes ? after_ns : 0;
-    if (kap_delivery_submit(n->core, &ev, &err) != KAP_OK)
+    if (kap_replog_submit(n->core, &ev, &err) != KAP_OK)
         sim_trace(n->m->sim, "member %d refuses: %s", n->number, err.msg);
 }
 
@@ -472,13 +473,13 @@ const struct event *node_latest_event(const struct node *n, int id)
 static void load(struct node *n)
 {
     if (n->position)
-        kap_delivery_load_position(n->core, kap_strn(n->position, n->position_n));
+        kap_replog_load_position(n->core, kap_strn(n->position, n->position_n));
     for (int i = 0; i < IDS; i++) {
         if (!n->disk_states[i])
             continue;
-        const struct kap_delivery_event latest = event_of(n, (n->disk_states[i] & ~UNSENT) - 1);
-        kap_delivery_load_state(n->core, &latest, n->disk_index[i],
-                                kap_strn((const char *)&n->disk_states[i], sizeof *n->disk_states));
+        const struct kap_replog_event latest = event_of(n, (n->disk_states[i] & ~UNSENT) - 1);
+        kap_replog_load_state(n->core, &latest, n->disk_index[i],
+                              kap_strn((const char *)&n->disk_states[i], sizeof *n->disk_states));
         release(n, latest.form);
     }
     for (size_t i = 0; i < n->nevents; i++) {
@@ -488,10 +489,10 @@ static void load(struct node *n)
         for (int h = 0; h < MEMBERS_HANDLERS; h++)
             if (e->handlers[h])
                 handlers[nhandlers++] = kap_str(handler_names[h]);
-        struct kap_delivery_event ev = event_of(n, e->event);
+        struct kap_replog_event ev = event_of(n, e->event);
         ev.key = e->key;
         ev.blob = kap_strn((const char *)&e->event, sizeof e->event);
-        kap_delivery_load_event(n->core, &ev, kap_strn(e->meta, e->meta_n), handlers, nhandlers);
+        kap_replog_load_event(n->core, &ev, kap_strn(e->meta, e->meta_n), handlers, nhandlers);
     }
 }
 
@@ -509,7 +510,7 @@ static void arrive_late(struct later *l)
 {
     const struct packet *p = (const struct packet *)(const void *)l;
     if (p->connection == l->node->m->connection[p->from][l->node->number])
-        kap_delivery_message(l->node->core, kap_str(l->node->m->nodes[p->from].id), kap_strn(p->bytes, p->n));
+        kap_replog_message(l->node->core, kap_str(l->node->m->nodes[p->from].id), kap_strn(p->bytes, p->n));
 }
 
 static void send_on_stream(const struct node *from, const struct node *to, struct kap_str bytes)
@@ -581,7 +582,7 @@ static void on_datagram(void *ctx, int from, int kind, struct kap_str bytes)
     struct node *n = ctx;
     if (!n->core)
         return;
-    kap_delivery_message(n->core, kap_str(n->m->nodes[from].id), bytes);
+    kap_replog_message(n->core, kap_str(n->m->nodes[from].id), bytes);
     node_settle(n);
 }
 
@@ -590,12 +591,12 @@ static void on_wake(void *ctx)
     struct node *n = ctx;
     if (!n->core)
         return;
-    kap_delivery_tick(n->core);
-    n->m->link_bytes = KAP_MAX(n->m->link_bytes, kap_delivery_stats(n->core).link_bytes);
+    kap_replog_tick(n->core);
+    n->m->link_bytes = KAP_MAX(n->m->link_bytes, kap_replog_stats(n->core).link_bytes);
     node_settle(n);
 }
 
-static void notice(void *ctx, const struct kap_delivery_notice *what)
+static void notice(void *ctx, const struct kap_replog_notice *what)
 {
     static const char *const names[] = { "leads", "follows", "is left out:", "bad message" };
     const struct node *n = ctx;
@@ -621,7 +622,7 @@ static void report_members(struct node *n)
                                                   .life = other != n && is_silent ? KAP_LIFE_DEAD : KAP_LIFE_ALIVE,
                                                   .refuses = other != n && is_down };
     }
-    kap_delivery_members(n->core, list, count);
+    kap_replog_members(n->core, list, count);
     input_members(n, count > 1);
 }
 
@@ -635,11 +636,11 @@ static void look_around(void *ctx)
         report_members(n);
         if (n->leaves && !n->leave_by && input_stop(n)) {
             n->leave_by = m->sim->now_ns + 10 * KAP_S;
-            kap_delivery_leave(n->core);
+            kap_replog_leave(n->core);
         }
         node_settle(n);
-        if (n->leave_by && (kap_delivery_stats(n->core).busy == 0 || m->sim->now_ns > n->leave_by)) {
-            kap_delivery_save(n->core);
+        if (n->leave_by && (kap_replog_stats(n->core).busy == 0 || m->sim->now_ns > n->leave_by)) {
+            kap_replog_save(n->core);
             members_kill(m, i);
         }
     }
@@ -651,7 +652,7 @@ static void look_around(void *ctx)
 /* The leader sends what silences held back that have ended. */
 static void look_at_silences(struct node *n)
 {
-    const bool leads = n->core && !n->frozen && kap_delivery_stats(n->core).leads;
+    const bool leads = n->core && !n->frozen && kap_replog_stats(n->core).leads;
     for (int id = 0; id < FILLED_FROM && leads; id++) {
         char name[12];
         if (!(n->states[id] & UNSENT) || n->m->silent_until[id] > n->m->sim->now_ns)
@@ -661,10 +662,10 @@ static void look_at_silences(struct node *n)
         for (int h = 0; h < MEMBERS_HANDLERS; h++)
             handlers[h] = kap_str(handler_names[h]);
         n->states[id] &= ~UNSENT;
-        const struct kap_delivery_event ev = { .topic = KAP_STR("t"),
-                                               .id = kap_str(name),
-                                               .form = latest(n, KAP_STR("t"), kap_str(name)) };
-        kap_delivery_notify(n->core, &ev, handlers, MEMBERS_HANDLERS);
+        const struct kap_replog_event ev = { .topic = KAP_STR("t"),
+                                             .id = kap_str(name),
+                                             .form = latest(n, KAP_STR("t"), kap_str(name)) };
+        kap_replog_notify(n->core, &ev, handlers, MEMBERS_HANDLERS);
         node_settle(n);
     }
 }
@@ -672,31 +673,31 @@ static void look_at_silences(struct node *n)
 static void start(struct node *n)
 {
     struct members *m = n->m;
-    const struct kap_delivery_config config = { .self = kap_str(n->id),
-                                                .clock = sim_clock(m->sim, n->number),
-                                                .seed = kap_random_u64(&m->random),
-                                                .redundancy = m->options.redundancy,
-                                                .delay_ns = m->options.delay_ns,
-                                                .persist_states = true,
-                                                .without = m->options.without };
-    const struct kap_delivery_io io = { .send = send_to,
-                                        .encode = encode,
-                                        .accept = accept,
-                                        .decode = decode,
-                                        .latest = latest,
-                                        .accepted_again = accepted_again,
-                                        .release = release,
-                                        .deliver = deliver,
-                                        .withdraw = withdraw,
-                                        .state_get = state_get,
-                                        .state_set = state_set,
-                                        .executed = executed,
-                                        .topic_drop = topic_drop,
-                                        .store = store,
-                                        .notice = notice,
-                                        .ctx = n };
+    const struct kap_replog_config config = { .self = kap_str(n->id),
+                                              .clock = sim_clock(m->sim, n->number),
+                                              .seed = kap_random_u64(&m->random),
+                                              .redundancy = m->options.redundancy,
+                                              .delay_ns = m->options.delay_ns,
+                                              .persist_states = true,
+                                              .without = m->options.without };
+    const struct kap_replog_io io = { .send = send_to,
+                                      .encode = encode,
+                                      .accept = accept,
+                                      .decode = decode,
+                                      .latest = latest,
+                                      .accepted_again = accepted_again,
+                                      .release = release,
+                                      .deliver = deliver,
+                                      .withdraw = withdraw,
+                                      .state_get = state_get,
+                                      .state_set = state_set,
+                                      .executed = executed,
+                                      .topic_drop = topic_drop,
+                                      .store = store,
+                                      .notice = notice,
+                                      .ctx = n };
     memset(n->states, 0, IDS * sizeof *n->states);
-    n->core = kap_delivery_new(&config, &io);
+    n->core = kap_replog_new(&config, &io);
     n->away_since = 0;
     n->leaves = false;
     n->leave_by = 0;
@@ -740,7 +741,7 @@ struct members *members_new(uint64_t seed, const struct members_options *options
 
 static void drop_core(struct node *n)
 {
-    kap_delivery_free(n->core);
+    kap_replog_free(n->core);
     n->core = NULL;
     input_end(n);
     n->life++;
@@ -984,7 +985,7 @@ void members_remove(struct members *m, int member)
     sim_trace(m->sim, "member %d is removed", member);
     m->nodes[member].listed = false;
     if (m->nodes[member].core)
-        kap_delivery_detach(m->nodes[member].core);
+        kap_replog_detach(m->nodes[member].core);
 }
 
 static void set_fault(struct members *m, enum fault fault, int member, bool begins)
@@ -1015,7 +1016,7 @@ void members_away(struct members *m, enum fault fault, int member, int64_t for_n
 
 bool members_decides(const struct members *m, int member)
 {
-    return kap_delivery_decides(m->nodes[member].core);
+    return kap_replog_decides(m->nodes[member].core);
 }
 
 bool members_is_up(const struct members *m, int member)
@@ -1051,14 +1052,14 @@ size_t members_view(const struct members *m)
 {
     struct kap_str view[MEMBERS_MAX];
     const int leader = members_leader(m);
-    return leader < 0 ? 0 : kap_delivery_view(m->nodes[leader].core, view, MEMBERS_MAX);
+    return leader < 0 ? 0 : kap_replog_view(m->nodes[leader].core, view, MEMBERS_MAX);
 }
 
 bool members_is_in_view(const struct members *m, int member)
 {
     struct kap_str view[MEMBERS_MAX];
     const int leader = members_leader(m);
-    for (size_t n = leader < 0 ? 0 : kap_delivery_view(m->nodes[leader].core, view, MEMBERS_MAX); n > 0; n--)
+    for (size_t n = leader < 0 ? 0 : kap_replog_view(m->nodes[leader].core, view, MEMBERS_MAX); n > 0; n--)
         if (kap_str_eq(view[n - 1], kap_str(m->nodes[member].id)))
             return true;
     return false;
@@ -1068,7 +1069,7 @@ bool members_have_other_view(const struct members *m)
 {
     struct kap_str first;
     for (int i = 0; i < m->n; i++)
-        if (m->nodes[i].core && kap_delivery_view(m->nodes[i].core, &first, 1) && !members_is_in_view(m, i))
+        if (m->nodes[i].core && kap_replog_view(m->nodes[i].core, &first, 1) && !members_is_in_view(m, i))
             return true;
     return false;
 }
@@ -1080,9 +1081,9 @@ int members_leader(const struct members *m)
     for (int i = 0; i < m->n; i++) {
         struct kap_str view[MEMBERS_MAX];
         const struct node *n = &m->nodes[i];
-        if (!n->core || n->frozen || !kap_delivery_stats(n->core).leads)
+        if (!n->core || n->frozen || !kap_replog_stats(n->core).leads)
             continue;
-        const size_t size = kap_delivery_view(n->core, view, MEMBERS_MAX);
+        const size_t size = kap_replog_view(n->core, view, MEMBERS_MAX);
         if (size > most) {
             most = size;
             leader = i;
@@ -1140,7 +1141,7 @@ static int differences(const struct members *m)
     struct kap_str view[MEMBERS_MAX];
     const int leader = members_leader(m);
     int differ = 0;
-    const size_t n = leader < 0 ? 0 : kap_delivery_view(m->nodes[leader].core, view, MEMBERS_MAX);
+    const size_t n = leader < 0 ? 0 : kap_replog_view(m->nodes[leader].core, view, MEMBERS_MAX);
     for (size_t i = 0; i < n; i++)
         for (int id = 0; id < IDS; id++)
             if (m->nodes[view[i].p[1] - '0'].states[id] != m->nodes[leader].states[id] && differ++ < 6)
@@ -1194,16 +1195,16 @@ uint64_t members_messages(const struct members *m)
     return m->messages;
 }
 
-struct kap_delivery_stats members_stats(const struct members *m, int member)
+struct kap_replog_stats members_stats(const struct members *m, int member)
 {
     const struct node *n = &m->nodes[member];
-    return n->core ? kap_delivery_stats(n->core) : (struct kap_delivery_stats){ 0 };
+    return n->core ? kap_replog_stats(n->core) : (struct kap_replog_stats){ 0 };
 }
 
 void members_report(struct members *m)
 {
     for (int i = 0; i < m->n; i++) {
-        const struct kap_delivery_stats s = members_stats(m, i);
+        const struct kap_replog_stats s = members_stats(m, i);
         sim_trace(m->sim, "member %d: view %llu%s, %zu pending, %zu held, busy %zu", i, (unsigned long long)s.view,
                   s.leads ? " leads" : "", s.pending, s.proposals, s.busy);
     }

@@ -1,4 +1,4 @@
-/* Simulated members that deliver alert events with src/protocol/delivery, and their environment: writers, disks, an
+/* Simulated members that deliver alert events with src/protocol/replicated_log, and their environment: writers, disks, an
  * endpoint.
  *
  * The simulation makes points, and writers send them to the members, which propose them to the replicated log. Each
@@ -10,8 +10,8 @@
 #define KAP_TESTS_SIM_MEMBERS_H
 
 #include "net.h"
-#include "alerts/notify/reach.h"
-#include "protocol/delivery/delivery.h"
+#include "alerts/notify/reachability.h"
+#include "protocol/replicated_log/replog.h"
 
 enum { MEMBERS_MAX = 8, MEMBERS_HANDLERS = 2 };
 #define MEMBERS_RETURN_NS (3500 * KAP_MS) /* in which a member that is back opens its connections and joins */
@@ -46,7 +46,7 @@ struct members_options {
     size_t state_bytes;  /* additional size of each state */
     size_t event_bytes;  /* additional size of each event */
     bool silences;       /* see members_silence() */
-    uint32_t without;    /* disabled rules: see enum kap_delivery_rule */
+    uint32_t without;    /* disabled rules: see enum kap_replog_rule */
 };
 
 struct members *members_new(uint64_t seed, const struct members_options *options);
@@ -101,7 +101,7 @@ void members_bar(struct members *m, int member, bool barred); /* only this membe
 void members_add(struct members *m, int member);
 void members_remove(struct members *m, int member);
 bool members_is_up(const struct members *m, int member);
-bool members_decides(const struct members *m, int member);    /* see kap_delivery_decides() */
+bool members_decides(const struct members *m, int member);    /* see kap_replog_decides() */
 bool members_seeks(const struct members *m, int member);      /* it is not in step, or its replica looks for a state */
 size_t members_logged(const struct members *m, int member);   /* the points of its input log */
 bool members_are_united(const struct members *m);             /* all listed members are in one view */
@@ -153,7 +153,7 @@ struct members_verdict {
     int delayed;         /* events that took longer than 4 s */
 };
 struct members_verdict members_judge(struct members *m);
-struct kap_delivery_stats members_stats(const struct members *m, int member);
+struct kap_replog_stats members_stats(const struct members *m, int member);
 uint64_t members_messages(const struct members *m); /* that the members have sent each other */
 void members_report(struct members *m);             /* prints what went wrong, with the history */
 

@@ -5,7 +5,7 @@
 #define KAP_TESTS_SIM_MEMBERS_IMPL_H
 
 #include "members.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 enum { IDS = 4096, FILLED_FROM = 256, POINTS = 1 << 15 };
 
@@ -22,7 +22,7 @@ struct event {
     int point, source, number;
     int64_t time_ns, batch_ns, duration_ns, first_at;
     int64_t raised_ns; /* the position of its point's entry, at the latest replica that has raised it */
-    bool is_of_entry;  /* there too: see struct kap_delivery_event */
+    bool is_of_entry;  /* there too: see struct kap_replog_event */
     int32_t level;
     bool tells_changes;
     bool is_false;    /* only a replica has raised it */
@@ -59,7 +59,7 @@ struct node {
     struct members *m;
     int number;
     char id[16];
-    struct kap_delivery *core;
+    struct kap_replog *core;
     int life;
     uint16_t replica;  /* how often its task has started */
     uint64_t executed; /* its latest command that the leader has executed */
@@ -69,7 +69,7 @@ struct node {
     int64_t linked_at; /* connections are opened again after a while without any */
     struct input *input;
     struct delivery *queue; /* of the dispatcher */
-    struct kap_reach reach[MEMBERS_HANDLERS];
+    struct kap_reachability reach[MEMBERS_HANDLERS];
     int *states; /* by event ID: event + 1 */
     int *disk_states;
     uint64_t *disk_index;
@@ -135,7 +135,7 @@ void expect_events(struct members *m, int point); /* of a point that was just ma
 /* A replica of the real tasks. `is_taken`: the state is from another replica. */
 struct tasks *tasks_new(struct node *n, struct kap_str state, bool is_taken);
 void tasks_free(struct tasks *t); /* NULL is fine */
-void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase, bool is_brought);
+void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase, bool is_resubmitted);
 struct kap_str tasks_state(struct tasks *t); /* valid until the simulation ends */
 
 /* ---- members_input.c ---- */

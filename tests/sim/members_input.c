@@ -1,11 +1,11 @@
-/* A model of how the server drives protocol/delivery/input.h (src/cluster/input), and of one task whose state is
+/* A model of how the server drives protocol/replicated_log/input.h (src/cluster/input), and of one task whose state is
  * transferred (src/cluster/transfer). An entry is a list of point numbers. A call to another member is answered at once if
  * that member is reached, and is tried again otherwise. No point is ever forgotten. */
 #include "members_impl.h"
 
 #include "base/mem.h"
 #include "base/timeouts.h"
-#include "protocol/delivery/input.h"
+#include "protocol/replicated_log/input.h"
 
 /* The server has these times too. */
 #define PATIENCE_NS (8 * KAP_S)
@@ -25,7 +25,7 @@ enum { FULL_ENTRIES = 16, STUCK_ENTRIES = 16 * FULL_ENTRIES }; /* of a slow read
 
 struct point_set {
     uint8_t bits[POINTS / 8];
-    int64_t since_ns; /* see kap_known_since() */
+    int64_t since_ns; /* see kap_dedup_window_since() */
 };
 
 struct replica {
@@ -40,7 +40,7 @@ struct replica {
 };
 
 struct write {
-    struct kap_delivery_write w;
+    struct kap_replog_write w;
     struct write *next;      /* all that have no answer yet */
     struct request *request; /* NULL: points that the view lacks */
     int points[];
@@ -52,7 +52,7 @@ struct item {
     unsigned epoch;
     struct write *committed;
     int64_t position_ns;
-    bool is_brought;
+    bool is_resubmitted;
     size_t n;
     int points[];
 };
@@ -62,7 +62,7 @@ struct input {
         struct logged {
             int64_t position_ns;
             int point;
-            bool is_brought;
+            bool is_resubmitted;
         } * log;
         size_t n, cap;
         struct replica checkpoint;
@@ -168,7 +168,7 @@ static void count(struct node *n, const struct logged *l, enum kap_recovery_phas
     r->sources[p->source].next = (int16_t)KAP_MAX(r->sources[p->source].next, p->number + 1);
     r->sources[p->source].level = (int8_t)p->level;
     if (n->input->run.tasks)
-        tasks_feed(n->input->run.tasks, point, l->position_ns, phase, l->is_brought && phase == KAP_RECOVERY_NONE);
+        tasks_feed(n->input->run.tasks, point, l->position_ns, phase, l->is_resubmitted && phase == KAP_RECOVERY_NONE);
     else if (p->level != previous || m->options.repeats)
         raise_event(n, point, l->position_ns, previous);
 }
@@ -190,7 +190,7 @@ static void save_checkpoint(struct node *n)
     in->run.checkpoint_at = now(n);
 }
 
-static void apply(struct node *n, const int *points, size_t npoints, int64_t position_ns, bool is_brought)
+static void apply(struct node *n, const int *points, size_t npoints, int64_t position_ns, bool is_resubmitted)
 {
     struct disk *disk = &n->input->disk;
     struct process *run = &n->input->run;
@@ -198,7 +198,7 @@ static void apply(struct node *n, const int *points, size_t npoints, int64_t pos
         if (!add(&run->known, points[i]) || (run->merge.has_former && has(&run->merge.former, points[i])))
             continue;
         KAP_GROW(disk->log, disk->cap, disk->n + 1);
-        disk->log[disk->n++] = (struct logged){ position_ns, points[i], is_brought };
+        disk->log[disk->n++] = (struct logged){ position_ns, points[i], is_resubmitted };
         disk->last_ns = KAP_MAX(disk->last_ns, position_ns);
         if (!run->seeking.since)
             count(n, &disk->log[disk->n - 1], KAP_RECOVERY_NONE);
@@ -210,7 +210,7 @@ static void apply(struct node *n, const int *points, size_t npoints, int64_t pos
 
 /* ---- states of other members ---- */
 
-static bool is_in_step(const struct node *n, const struct node *with)
+static bool is_in_sync(const struct node *n, const struct node *with)
 {
     const struct process *run = &n->input->run;
     return run->merged == run->epoch && !run->is_stopped && (!with || run->members[with->number].in_view);
@@ -219,7 +219,7 @@ static bool is_in_step(const struct node *n, const struct node *with)
 static struct node *find_donor(struct node *n)
 {
     for (struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++)
-        if (n->input->run.members[o->number].is_listed && node_reaches(n, o) && is_in_step(o, n) &&
+        if (n->input->run.members[o->number].is_listed && node_reaches(n, o) && is_in_sync(o, n) &&
             !o->input->run.seeking.since)
             return o;
     return NULL;
@@ -274,7 +274,7 @@ static bool is_alone(const struct node *n)
     struct process *run = &n->input->run;
     struct seeking *s = &run->seeking;
     const int64_t waits_ns = now(n) - s->since;
-    bool all_heard = true, yields = false, awaits_fill = false;
+    bool all_heard = true, yields = false, awaits_backfill = false;
     for (const struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++) {
         if (!run->members[o->number].is_listed || !o->core)
             continue;
@@ -282,11 +282,11 @@ static bool is_alone(const struct node *n)
         const bool is_first = there->state_ns > run->state_ns || (there->state_ns == run->state_ns && o < n);
         const bool is_heard = node_reaches(n, o) && !there->is_stopped;
         all_heard &= is_heard;
-        yields |= is_heard ? !there->seeking.since : is_in_step(n, o);
-        awaits_fill |= is_heard && there->seeking.since && is_first;
+        yields |= is_heard ? !there->seeking.since : is_in_sync(n, o);
+        awaits_backfill |= is_heard && there->seeking.since && is_first;
     }
     s->yields_since = !yields ? 0 : s->yields_since ? s->yields_since : now(n);
-    if ((yields && now(n) - s->yields_since < KAP_START_ABSENT_NS) || (awaits_fill && waits_ns < FILLED_NS))
+    if ((yields && now(n) - s->yields_since < KAP_START_ABSENT_NS) || (awaits_backfill && waits_ns < FILLED_NS))
         return false;
     return all_heard || waits_ns > (n->input->disk.is_outlived ? KAP_START_ABSENT_NS : KAP_START_NS);
 }
@@ -295,13 +295,13 @@ static void look_for_state(struct node *n)
 {
     struct process *run = &n->input->run;
     struct seeking *s = &run->seeking;
-    if (s->donor && (!is_in_step(n, s->donor) || (s->command && !s->donor->core)))
+    if (s->donor && (!is_in_sync(n, s->donor) || (s->command && !s->donor->core)))
         s->donor = NULL;
-    if (!is_in_step(n, NULL))
+    if (!is_in_sync(n, NULL))
         s->asked_ns = s->yields_since = 0;
     if (s->since && !n->listed) /* It gets the task when it is added. */
         s->since = now(n) + 1;
-    if (!s->since || !n->listed || !is_in_step(n, NULL))
+    if (!s->since || !n->listed || !is_in_sync(n, NULL))
         return;
     struct node *donor = s->donor ? NULL : find_donor(n);
     if (donor)
@@ -312,12 +312,12 @@ static void look_for_state(struct node *n)
         s->donor = donor;
         copy_replica(&donor->input->run, &s->state);
         s->position_ns = donor->input->run.applied_ns;
-        s->command = kap_delivery_flush(donor->core);
-        sim_wake_at(n->m->sim, donor->number, kap_delivery_deadline(donor->core));
+        s->command = kap_replog_flush(donor->core);
+        sim_wake_at(n->m->sim, donor->number, kap_replog_deadline(donor->core));
     }
     if (s->donor && s->donor->executed >= s->command)
         s->command = 0;
-    if (s->donor && !s->command && run->applied_ns >= s->position_ns && is_in_step(n, s->donor)) {
+    if (s->donor && !s->command && run->applied_ns >= s->position_ns && is_in_sync(n, s->donor)) {
         sim_trace(n->m->sim, "member %d takes the state of %d", n->number, s->donor->number);
         n->m->seen.taken++;
         begin_replica(n, &s->state, s->held, s->position_ns);
@@ -334,29 +334,29 @@ static void propose(struct node *n, struct request *r, const int *points, size_t
     struct write *w = kap_alloc(sizeof *w + npoints * sizeof *points);
     memcpy(w->points, points, npoints * sizeof *points);
     const struct kap_str bytes = kap_strn((const char *)w->points, npoints * sizeof *points);
-    w->w = (struct kap_delivery_write){ .bytes = bytes,
-                                        .digest = kap_str_hash(bytes) << 1 | !r, /* see on_entry() */
-                                        .points = r ? (uint32_t)npoints : 0,
-                                        .is_brought = !r,
-                                        .is_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
-                                        /* As in kap_order_send_input(), a subscription is never refused. */
-                                        .patience_ns = r && r->writer ? PATIENCE_NS : 0 };
+    w->w = (struct kap_replog_write){ .bytes = bytes,
+                                      .digest = kap_str_hash(bytes) << 1 | !r, /* see on_entry() */
+                                      .points = r ? (uint32_t)npoints : 0,
+                                      .is_resubmitted = !r,
+                                      .is_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
+                                      /* As in kap_cluster_input_send_input(), a subscription is never refused. */
+                                      .patience_ns = r && r->writer ? PATIENCE_NS : 0 };
     w->request = r;
     w->next = n->input->run.writes;
     n->input->run.writes = w;
-    kap_delivery_propose(n->core, &w->w);
+    kap_replog_propose(n->core, &w->w);
 }
 
 void members_tick(struct members *m, int member, bool is_looped)
 {
     struct node *n = &m->nodes[member];
     struct write *w = KAP_NEW(struct write);
-    w->w = (struct kap_delivery_write){ .bytes = KAP_STR(""),
-                                        .digest = kap_random_u64(&m->random) << 1,
-                                        .is_looped = is_looped };
+    w->w = (struct kap_replog_write){ .bytes = KAP_STR(""),
+                                      .digest = kap_random_u64(&m->random) << 1,
+                                      .is_looped = is_looped };
     w->next = n->input->run.writes;
     n->input->run.writes = w;
-    kap_delivery_propose(n->core, &w->w);
+    kap_replog_propose(n->core, &w->w);
 }
 
 static void answer(struct node *n, struct write *w, bool is_committed)
@@ -367,7 +367,7 @@ static void answer(struct node *n, struct write *w, bool is_committed)
     *at = w->next;
     if (w->request)
         writers_answer(w->request, is_committed);
-    else if (w->w.is_brought)
+    else if (w->w.is_resubmitted)
         n->input->run.merge.unanswered--;
     kap_free(w);
 }
@@ -375,7 +375,7 @@ static void answer(struct node *n, struct write *w, bool is_committed)
 static void repeat_or_refuse_write(struct node *n, struct write *w)
 {
     if (w->w.points && !w->w.patience_ns && !n->input->run.is_stopped)
-        kap_delivery_propose(n->core, &w->w);
+        kap_replog_propose(n->core, &w->w);
     else
         answer(n, w, false);
 }
@@ -418,19 +418,19 @@ static void take_input(struct node *n, const struct node *from, int64_t first_ns
             apply(n, &l->point, 1, l->position_ns, false);
 }
 
-/* In the order of the view, as in src/cluster/input/requests.c. */
+/* In the order of the view, as in src/cluster/input/merge_requests.c. */
 static void ask_members(struct node *n, int64_t first_ns)
 {
     const struct process *run = &n->input->run;
     struct kap_str view[MEMBERS_MAX];
-    const size_t nview = kap_delivery_view(n->core, view, MEMBERS_MAX);
+    const size_t nview = kap_replog_view(n->core, view, MEMBERS_MAX);
     for (size_t i = 0; i < nview && !run->merge.has_theirs; i++) {
         const struct node *o = &n->m->nodes[id_number(view[i])];
         if (!run->members[o->number].in_view)
             continue;
         if (node_awaits_answer(n, o) && now(n) - run->merge.asks_since < CALL_NS)
             return;
-        if (node_reaches(n, o) && is_in_step(o, n) && o->input->run.applied_ns >= first_ns)
+        if (node_reaches(n, o) && is_in_sync(o, n) && o->input->run.applied_ns >= first_ns)
             take_input(n, o, first_ns);
     }
 }
@@ -444,7 +444,7 @@ static bool begin_merge(struct node *n, int64_t first_ns)
     merge->asks_since = merge->asks_since ? merge->asks_since : now(n);
     ask_members(n, first_ns);
     const bool gives_up = run->epoch != merge->epoch || run->is_stopped ||
-                          (now(n) - merge->asks_since > NOBODY_NS && kap_delivery_stats(n->core).leads);
+                          (now(n) - merge->asks_since > NOBODY_NS && kap_replog_stats(n->core).leads);
     if (!merge->has_theirs && !gives_up)
         return false;
     merge->is_due = false;
@@ -453,7 +453,7 @@ static bool begin_merge(struct node *n, int64_t first_ns)
         sim_trace(n->m->sim, "member %d continues without a merge", n->number);
         merge->is_abandoned = run->epoch != merge->epoch;
         if (!run->is_stopped)
-            kap_delivery_brought_all(n->core);
+            kap_replog_resubmitted_all(n->core);
         end_merge(n);
     }
     return true;
@@ -482,7 +482,7 @@ static void continue_merge(struct node *n)
             propose(n, NULL, &l->point, 1);
         }
         if (!run->is_stopped)
-            kap_delivery_brought_all(n->core);
+            kap_replog_resubmitted_all(n->core);
     }
     if (merge->has_former && !merge->has_theirs && merge->unanswered == 0) {
         merge->has_former = false;
@@ -529,18 +529,18 @@ static void note_view(struct node *n, bool has_merged)
 {
     struct process *run = &n->input->run;
     struct kap_str ids[MEMBERS_MAX];
-    const size_t nview = kap_delivery_view(n->core, ids, MEMBERS_MAX);
+    const size_t nview = kap_replog_view(n->core, ids, MEMBERS_MAX);
     for (int k = 0; k < n->m->n; k++) {
         bool in_view = false;
         for (size_t i = 0; i < nview; i++)
             in_view |= run->members[k].is_listed && kap_str_is(ids[i], n->m->nodes[k].id);
         if (run->members[k].in_view && !in_view && has_merged)
-            run->members[k].apart_ns = kap_delivery_position(n->core) - UNCOMMITTED_NS;
+            run->members[k].apart_ns = kap_replog_position(n->core) - UNCOMMITTED_NS;
         run->members[k].in_view = in_view;
     }
 }
 
-static void check_times(struct node *n, const struct kap_delivery_entry *e)
+static void check_times(struct node *n, const struct kap_replog_entry *e)
 {
     struct members_input_verdict *seen = &n->m->seen;
     struct process *run = &n->input->run;
@@ -560,7 +560,7 @@ static void check_times(struct node *n, const struct kap_delivery_entry *e)
     run->latest.at = now(n);
 }
 
-static void on_entry(void *node, const struct kap_delivery_entry *e)
+static void on_entry(void *node, const struct kap_replog_entry *e)
 {
     struct node *n = node;
     struct process *run = &n->input->run;
@@ -570,26 +570,26 @@ static void on_entry(void *node, const struct kap_delivery_entry *e)
     if (run->entry_ns && run->nitems >= STUCK_ENTRIES)
         drop_entries(n);
     /* The lowest bit of the digest marks points that a member has added to the log when it joined. */
-    const struct item head = { .kind = ENTRY, .position_ns = e->position_ns, .is_brought = e->digest & 1 };
+    const struct item head = { .kind = ENTRY, .position_ns = e->position_ns, .is_resubmitted = e->digest & 1 };
     queue(run, &head, e->bytes);
     if (run->entry_ns)
         n->m->seen.queued = KAP_MAX(n->m->seen.queued, run->nitems);
 }
 
-static void on_step(void *node, enum kap_delivery_step step)
+static void on_step(void *node, enum kap_replog_step step)
 {
     struct node *n = node;
     struct process *run = &n->input->run;
-    note_view(n, is_in_step(n, NULL));
+    note_view(n, is_in_sync(n, NULL));
     run->epoch++;
     run->latest.at = 0;
     run->stepped_at = now(n);
-    if (step != KAP_DELIVERY_LEFT && !run->is_stopped)
-        queue(run, &(struct item){ .kind = step == KAP_DELIVERY_JOINED ? JOINED : BEGAN, .epoch = run->epoch },
+    if (step != KAP_REPLOG_LEFT && !run->is_stopped)
+        queue(run, &(struct item){ .kind = step == KAP_REPLOG_JOINED ? JOINED : BEGAN, .epoch = run->epoch },
               KAP_STR(""));
 }
 
-static void on_answer(void *node, struct kap_delivery_write *w, bool is_committed)
+static void on_answer(void *node, struct kap_replog_write *w, bool is_committed)
 {
     struct node *n = node;
     struct write *write = (struct write *)(void *)w;
@@ -603,9 +603,9 @@ static void on_answer(void *node, struct kap_delivery_write *w, bool is_committe
 static void on_ticked(void *node)
 {
     struct node *n = node;
-    const uint64_t views = kap_delivery_stats(n->core).views;
+    const uint64_t views = kap_replog_stats(n->core).views;
     if (views != n->input->run.views)
-        note_view(n, is_in_step(n, NULL));
+        note_view(n, is_in_sync(n, NULL));
     n->input->run.views = views;
 }
 
@@ -630,7 +630,7 @@ static bool process(struct node *n, const struct item *item)
         if ((now(n) < run->busy_until && !run->is_stopped) || (run->merge.is_due && !begin_merge(n, item->position_ns)))
             return false;
         if (!run->merge.is_abandoned)
-            apply(n, item->points, item->n, item->position_ns, item->is_brought);
+            apply(n, item->points, item->n, item->position_ns, item->is_resubmitted);
         run->busy_until = now(n) + run->entry_ns;
         run->nitems--;
         break;
@@ -658,7 +658,7 @@ void input_work(struct node *n)
     struct process *run = &n->input->run;
     for (struct item *item; (item = run->items) && process(n, item); kap_free(item))
         run->items = item->next;
-    kap_delivery_set_full(n->core, run->entry_ns && run->nitems >= FULL_ENTRIES);
+    kap_replog_set_full(n->core, run->entry_ns && run->nitems >= FULL_ENTRIES);
     look_for_state(n);
 }
 
@@ -697,9 +697,9 @@ void input_start(struct node *n)
     run->applied_ns = run->state_ns = disk->last_ns;
     for (size_t i = 0; i < disk->n; i++)
         add(&run->known, disk->log[i].point);
-    kap_delivery_set_reader(n->core, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, NULL, n,
-                                                                    judges_after, brings_after });
-    kap_delivery_load_input(n->core, disk->n ? disk->log[disk->n - 1].position_ns : 0);
+    kap_replog_set_reader(n->core, &(struct kap_replog_reader){ on_entry, on_step, on_answer, on_ticked, NULL, n,
+                                                                judges_after, brings_after });
+    kap_replog_load_input(n->core, disk->n ? disk->log[disk->n - 1].position_ns : 0);
     list_members(n, (disk->last_ns ? disk->last_ns : wall(n)) - UNCOMMITTED_NS);
     seek(n);
 }
@@ -711,7 +711,7 @@ void input_members(struct node *n, bool has_others)
     list_members(n, position_ns);
     if (has_others && !run->has_members) {
         run->known.since_ns = n->input->disk.n ? n->input->disk.log[0].position_ns - 1 : position_ns;
-        kap_delivery_had_input(n->core, position_ns, !run->seeking.since);
+        kap_replog_had_input(n->core, position_ns, !run->seeking.since);
     }
     run->has_members = has_others || (run->has_members && run->writes);
 }
@@ -794,7 +794,7 @@ size_t members_logged(const struct members *m, int member)
 
 bool members_seeks(const struct members *m, int member)
 {
-    return m->nodes[member].input->run.seeking.since || !is_in_step(&m->nodes[member], NULL);
+    return m->nodes[member].input->run.seeking.since || !is_in_sync(&m->nodes[member], NULL);
 }
 
 bool input_is_overtaken(const struct members *m, int point)
@@ -808,7 +808,7 @@ struct members_input_verdict members_judge_input(struct members *m)
     struct members_input_verdict v = m->seen;
     struct kap_str view[MEMBERS_MAX];
     const int leader = members_leader(m);
-    const size_t nview = leader < 0 ? 0 : kap_delivery_view(m->nodes[leader].core, view, MEMBERS_MAX);
+    const size_t nview = leader < 0 ? 0 : kap_replog_view(m->nodes[leader].core, view, MEMBERS_MAX);
     v.points = (int)m->npoints;
     v.missing = writers_waiting(m);
     v.differ = leader < 0;

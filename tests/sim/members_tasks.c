@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "lang/tick/tick.h"
 #include "stream/nodes/nodes.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -41,7 +41,7 @@ static const char *const statements[] = {
 struct tasks {
     struct members *m;
     struct node *node; /* NULL: the undisturbed server */
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     int point;           /* that is being processed */
     int64_t position_ns; /* of its entry, which is the time of the nodes */
     struct kap_clock clock;
@@ -118,7 +118,7 @@ static void collect(void *tasks, struct kap_event *ev)
     node_raise(t->node, *index, (int32_t)ev->previous, ev->after_ns);
 }
 
-static bool restore(void *tasks, const struct kap_alert_of *who, struct kap_event_state *ret)
+static bool restore(void *tasks, const struct kap_alert_lookup *who, struct kap_event_state *ret)
 {
     const struct tasks *t = tasks;
     const struct event *e = t->node ? node_latest_event(t->node, id_number(who->id)) : NULL;
@@ -145,7 +145,8 @@ static struct tasks *open_tasks(struct members *m, struct kap_graph *graph, stru
     services.ctx = t;
     services.alert_collect = collect;
     services.alert_restore = restore;
-    must(kap_rig_new(graph, &(struct kap_rig_options){ .services = &services, .now_ns = SIM_EPOCH_NS }, &t->rig, &err),
+    must(kap_runner_new(graph, &(struct kap_runner_options){ .services = &services, .now_ns = SIM_EPOCH_NS }, &t->rig,
+                        &err),
          &err);
     return t;
 }
@@ -155,9 +156,9 @@ struct tasks *tasks_new(struct node *n, struct kap_str state, bool is_taken)
     struct tasks *t = open_tasks(n->m, n->m->script->graph, n);
     struct kap_error err;
     if (state.n)
-        must(kap_rig_load(t->rig, state, &err), &err);
-    kap_rig_shard(t->rig)->has_replicas = true;
-    kap_rig_shard(t->rig)->continues_replica = is_taken;
+        must(kap_runner_load(t->rig, state, &err), &err);
+    kap_runner_instance(t->rig)->has_replicas = true;
+    kap_runner_instance(t->rig)->continues_replica = is_taken;
     return t;
 }
 
@@ -165,11 +166,11 @@ void tasks_free(struct tasks *t)
 {
     if (!t)
         return;
-    kap_rig_free(t->rig);
+    kap_runner_free(t->rig);
     kap_free(t);
 }
 
-void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase, bool is_brought)
+void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recovery_phase phase, bool is_resubmitted)
 {
     static const char *const measurements[] = { "cpu", "mem" };
     const struct point *p = &t->m->points[point];
@@ -178,22 +179,22 @@ void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recove
     kap_random_seed(&values, t->m->sim->seed * POINTS + (uint64_t)point);
     t->point = point;
     t->position_ns = position_ns;
-    kap_shard_set_recovery(kap_rig_shard(t->rig), phase, false);
-    kap_pin_entry(position_ns, is_brought);
+    kap_instance_set_recovery(kap_runner_instance(t->rig), phase, false);
+    kap_pin_entry(position_ns, is_resubmitted);
     for (size_t i = 0; i < KAP_COUNT(measurements); i++) {
         char line[64];
         snprintf(line, sizeof line, "%s,host=%d v=%d %" PRId64, measurements[i], p->source,
                  (int)kap_random_below(&values, 100), p->time_ns);
-        must(kap_rig_write(t->rig, "db", "rp", line, &err), &err);
+        must(kap_runner_write(t->rig, "db", "rp", line, &err), &err);
     }
-    must(kap_rig_settle(t->rig, &err), &err);
+    must(kap_runner_settle(t->rig, &err), &err);
     kap_pin_entry(0, false);
 }
 
 struct kap_str tasks_state(struct tasks *t)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
-    kap_rig_save(t->rig, &state);
+    kap_runner_save(t->rig, &state);
     return kap_arena_str(t->m->script->arena, kap_buf_str(&state));
 }
 

@@ -7,7 +7,7 @@
  * Time is the data's: the clock of the engine stands at the time of the points that are written. */
 #include "base/mem.h"
 #include "stream/engine/engine.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
 

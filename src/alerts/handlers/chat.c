@@ -1,5 +1,5 @@
 #include "alerts/handlers/chat.h"
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
 #include "base/json_member.h"
@@ -44,13 +44,13 @@ void kap_chat_config_init(void *config)
 }
 
 /* A space of no width parts a name from its "@". Both services take Slack's "<https://example.com|text>" as well. */
-static const struct kap_mark marks[] = { { "@all", "@\xe2\x80\x8b" },
-                                         { "@channel", "@\xe2\x80\x8b" },
-                                         { "@here", "@\xe2\x80\x8b" },
-                                         { "@everyone", "@\xe2\x80\x8b" },
-                                         { "<", "\xe2\x80\xb9" },
-                                         KAP_MARKDOWN_MARKS,
-                                         { 0 } };
+static const struct kap_markup_escape marks[] = { { "@all", "@\xe2\x80\x8b" },
+                                                  { "@channel", "@\xe2\x80\x8b" },
+                                                  { "@here", "@\xe2\x80\x8b" },
+                                                  { "@everyone", "@\xe2\x80\x8b" },
+                                                  { "<", "\xe2\x80\xb9" },
+                                                  KAP_MARKDOWN_MARKS,
+                                                  { 0 } };
 
 static void add(struct kap_json *j, const char *key, struct kap_str value)
 {

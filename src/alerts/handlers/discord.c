@@ -1,5 +1,5 @@
 #include "base/gotime.h"
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
@@ -68,7 +68,7 @@ static void write_member(struct kap_json *j, const char *key, struct kap_str val
         kap_json_member_str(j, key, value);
 }
 
-static const struct kap_mark marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
+static const struct kap_markup_escape marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
 
 static void write_embed(struct kap_json *j, const struct kap_handler_env *env, struct kap_str title,
                         const struct kap_event *ev, bool all, struct kap_arena *arena)

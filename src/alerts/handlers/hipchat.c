@@ -1,4 +1,4 @@
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
@@ -42,7 +42,7 @@ static void config_init(void *config)
 }
 
 /* Messages are HTML. */
-static const struct kap_mark marks[] = { { "<", "&lt;" }, { 0 } };
+static const struct kap_markup_escape marks[] = { { "<", "&lt;" }, { 0 } };
 
 static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                              struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)

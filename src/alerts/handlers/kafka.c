@@ -1,4 +1,4 @@
-#include "alerts/notify/sendable.h"
+#include "alerts/notify/event_fixups.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/lock.h"

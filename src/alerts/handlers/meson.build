@@ -41,7 +41,7 @@ sources += files(
     'slack.c',
     'slack_layout.c',
     'smtp.c',
-    'smtp_later.c',
+    'smtp_deferred.c',
     'smtp_session.c',
     'smtp_spool.c',
     'smtp_token.c',

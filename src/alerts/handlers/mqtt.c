@@ -129,7 +129,7 @@ static bool read_url(struct kap_str text, struct kap_arena *arena, struct addres
 
 #define BAD_URL "the url must be tcp://host:port, ssl://host:port, ws://host:port/path or wss://host:port/path"
 
-static const char *foresee(const void *options, const void *config)
+static const char *precheck(const void *options, const void *config)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct address address;
@@ -225,7 +225,7 @@ const struct kap_handler_type kap_handler_mqtt = {
     .option = option,
     .check = check,
     .inline_failed = "failed to create MQTT handler",
-    .foresee = foresee,
+    .precheck = precheck,
     .section = "mqtt",
     .config_size = sizeof(struct config),
     .config_init = config_init,

@@ -1,6 +1,6 @@
 #include "alerts/handlers/oauth.h"
 
-#include "base/blocked.h"
+#include "base/blocked_addresses.h"
 #include "base/duration.h"
 #include "base/http.h"
 #include "base/percent.h"

@@ -186,7 +186,7 @@ const struct kap_handler_need kap_opsgenie_needs[] = {
 #define CLOSING "Opsgenie closes on 5 April 2027: use the handler jsm, for Jira Service Management"
 
 /* Other services offer the same API. */
-static const char *foresee(const void *options, const void *config)
+static const char *precheck(const void *options, const void *config)
 {
     const struct kap_opsgenie_config *c = config;
     return c && c->url.n && strcasestr(c->url.p, ".opsgenie.com") ? CLOSING : NULL;
@@ -206,7 +206,7 @@ const struct kap_handler_type kap_handler_opsgenie2 = {
     .config_init = config_init,
     .config_props = kap_opsgenie_config_props,
     .config_needs = kap_opsgenie_needs,
-    .foresee = foresee,
+    .precheck = precheck,
     .tests = kap_opsgenie_tests,
     .build = kap_opsgenie_build,
     .wants_text = true,

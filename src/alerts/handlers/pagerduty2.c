@@ -1,6 +1,6 @@
 #include "alerts/notify/spec.h"
 #include "base/gotime.h"
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"

@@ -2,7 +2,7 @@
 #include "alerts/notify/group_data.h"
 #include "alerts/notify/httppost.h"
 #include "base/text.h"
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/util.h"
 
 struct options {

@@ -98,7 +98,7 @@ static void write_body(struct kap_buf *out, const struct kap_report *r, enum kap
 }
 
 struct kap_chat_text kap_chat_text_make(const struct kap_handler_env *env, const struct kap_event *ev,
-                                        enum kap_text_style style, const struct kap_mark *marks, size_t most,
+                                        enum kap_text_style style, const struct kap_markup_escape *marks, size_t most,
                                         struct kap_arena *arena)
 {
     struct kap_report r = kap_report_make(env, ev, KAP_REPORT_MESSAGE, arena);

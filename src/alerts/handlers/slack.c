@@ -1,4 +1,4 @@
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
@@ -72,7 +72,7 @@ static const char *color_of(enum kap_level l)
 }
 
 /* "<!channel>", "<@U123>", "<https://example.com|text>" */
-static const struct kap_mark marks[] = { { "<", "&lt;" }, { 0 } };
+static const struct kap_markup_escape marks[] = { { "<", "&lt;" }, { 0 } };
 
 /* Notifications of a phone show the fallback, in which links are no links. Slack has no escape for `*` and `_`, so a report is
  * sent without mrkdwn. */

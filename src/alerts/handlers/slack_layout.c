@@ -1,7 +1,7 @@
 /* Reads and writes the fields, buttons and further texts of a Slack attachment. */
 #include "alerts/handlers/slack_layout.h"
 
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/notify/spec.h"
 
 enum { LABEL, VALUE, STYLE, TEXTS };
@@ -54,7 +54,7 @@ enum kap_status kap_slack_layout_read(struct kap_slack_layout *layout, struct ka
 }
 
 static void write_text(const struct kap_rendering *r, const char *key, struct kap_str text,
-                       const struct kap_mark *marks)
+                       const struct kap_markup_escape *marks)
 {
     if (text.n)
         kap_json_member_str(r->j, key, kap_cut(kap_event_text(r->ev, text, marks, r->arena), PART_CHARS, r->arena));
@@ -62,7 +62,7 @@ static void write_text(const struct kap_rendering *r, const char *key, struct ka
 
 /* A button whose URL is empty for this alert is left out. */
 static enum kap_status write_item(const struct kap_slack_item *item, const char *const *keys,
-                                  const struct kap_rendering *r, const struct kap_mark *marks)
+                                  const struct kap_rendering *r, const struct kap_markup_escape *marks)
 {
     struct kap_str texts[TEXTS] = { 0 };
     for (size_t k = 0; keys[k]; k++)
@@ -85,7 +85,7 @@ static enum kap_status write_item(const struct kap_slack_item *item, const char 
 }
 
 static enum kap_status write_items(const char *key, struct kap_slack_items items, const char *const *keys,
-                                   const struct kap_rendering *r, const struct kap_mark *marks)
+                                   const struct kap_rendering *r, const struct kap_markup_escape *marks)
 {
     if (items.n == 0)
         return KAP_OK;
@@ -98,7 +98,7 @@ static enum kap_status write_items(const char *key, struct kap_slack_items items
 }
 
 enum kap_status kap_slack_layout_write(const struct kap_slack_layout *layout, const struct kap_rendering *r,
-                                       const struct kap_mark *marks)
+                                       const struct kap_markup_escape *marks)
 {
     if (layout->title_link.n)
         kap_json_member_str(r->j, "title_link", layout->title_link);

@@ -1,4 +1,4 @@
-#include "alerts/notify/sendable.h"
+#include "alerts/notify/event_fixups.h"
 #include "base/address.h"
 #include "base/clock.h"
 #include "base/duration.h"
@@ -110,7 +110,7 @@ static enum kap_status config_check(const void *config, struct kap_error *err)
     return check_oauth(&c->oauth, err);
 }
 
-static const char *foresee(const void *options, const void *config)
+static const char *precheck(const void *options, const void *config)
 {
     const struct config *c = config;
     if (!c || !c->password.n || c->oauth.id.n || !kap_str_is_nocase(c->host, "smtp.office365.com"))
@@ -254,7 +254,7 @@ static enum kap_verdict send_mail(const void *options, const struct kap_handler_
     for (size_t i = 0; i < to.n; i++)
         addresses.v[i] = kap_mail_address(to.v[i]);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    struct kap_smtp_answer answer;
+    struct kap_smtp_reply answer;
     kap_mail_write(&text, &mail, &content);
     struct kap_smtp_mail out = { addresses, kap_buf_str(&text) };
     enum kap_verdict verdict = kap_smtp_send(&server, &out, env, arena, &answer, err);
@@ -311,7 +311,7 @@ const struct kap_handler_type kap_handler_smtp = {
     .config_props = config_props,
     .config_needs = needs,
     .config_check = config_check,
-    .foresee = foresee,
+    .precheck = precheck,
     .tests = tests,
     .send = send_mail,
 };

@@ -226,11 +226,11 @@ static struct session new_session(const struct kap_smtp_server *server, const st
 
 enum kap_verdict kap_smtp_send(const struct kap_smtp_server *server, const struct kap_smtp_mail *mail,
                                const struct kap_handler_env *env, struct kap_arena *arena,
-                               struct kap_smtp_answer *answer, struct kap_error *err)
+                               struct kap_smtp_reply *answer, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf token = { 0 };
     bool is_new_token = false;
-    *answer = (struct kap_smtp_answer){ 0 };
+    *answer = (struct kap_smtp_reply){ 0 };
     if (server->oauth.url.n && kap_smtp_get_token(&server->oauth, &token, &is_new_token, err) != KAP_OK) {
         kap_wrap(err, "smtp");
         return KAP_RETRY;

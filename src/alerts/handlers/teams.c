@@ -1,4 +1,4 @@
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
@@ -50,7 +50,7 @@ static bool is_workflow(struct kap_str url)
 }
 
 /* Of Office 365 connectors. */
-static const char *foresee(const void *options, const void *config)
+static const char *precheck(const void *options, const void *config)
 {
     static const char *const ended[] = { ".webhook.office.com/", "//outlook.office.com/webhook",
                                          "//outlook.office365.com/webhook" };
@@ -151,7 +151,7 @@ static void write_message_card(struct kap_json *j, struct kap_str title, struct 
 }
 
 /* Cards have Markdown, older ones HTML as well. */
-static const struct kap_mark marks[] = {
+static const struct kap_markup_escape marks[] = {
     KAP_MARKDOWN_MARKS, { "<a", "<\xe2\x80\x8b" }, { "<img", "<\xe2\x80\x8b" }, { 0 }
 };
 
@@ -225,7 +225,7 @@ const struct kap_handler_type kap_handler_teams = {
     .config_needs = needs,
     .tests = tests,
     .build = build,
-    .foresee = foresee,
+    .precheck = precheck,
     .wants_text = true,
     .rules = rules,
     .error_member = "error.message",

@@ -1,4 +1,4 @@
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
@@ -69,8 +69,8 @@ static enum kap_markup markup_of(struct kap_str mode)
     return kap_str_is_nocase(mode, "html") ? KAP_HTML : KAP_MARKDOWN;
 }
 
-static const struct kap_mark markdown_marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
-static const struct kap_mark html_marks[] = { { "<", "&lt;" }, { 0 } };
+static const struct kap_markup_escape markdown_marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
+static const struct kap_markup_escape html_marks[] = { { "<", "&lt;" }, { 0 } };
 
 /* The alert and its answers in one row, other members below. */
 static void write_buttons(struct kap_json *j, const struct kap_links *links)
@@ -108,7 +108,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     if (!is_mode(mode))
         return kap_fail(err, KAP_EINVAL, "parseMode %.*s is not valid, please use 'Markdown' or 'HTML'",
                         KAP_STR_ARG(mode));
-    const struct kap_mark *marks = !mode.n ? NULL : markup == KAP_HTML ? html_marks : markdown_marks;
+    const struct kap_markup_escape *marks = !mode.n ? NULL : markup == KAP_HTML ? html_marks : markdown_marks;
     const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, marks, TEXT_CHARS, arena);
     const struct kap_links links = kap_alert_links(env, ev, arena);
     KAP_AUTO_BODY struct kap_body body;

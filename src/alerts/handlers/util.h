@@ -8,7 +8,7 @@
 #include "base/json_member.h"
 #include "alerts/handlers/limits.h"
 #include "base/mem.h"
-#include "base/names.h"
+#include "base/name_set.h"
 #include "lang/template/template.h"
 
 #include <jansson.h>

@@ -54,7 +54,7 @@ static void set_traits(struct kap_incidents *x, struct problem *p)
     p->task = trait_of(x, 't', task, none, none);
     p->places = p->shown.nplaces ? kap_calloc(p->shown.nplaces, sizeof *p->places) : NULL;
     for (size_t i = 0; i < p->shown.nplaces; i++) {
-        const struct kap_place *place = &p->shown.places[i];
+        const struct kap_location *place = &p->shown.places[i];
         p->places[i].task = trait_of(x, 'T', task, place->tag, place->value);
         p->places[i].any = trait_of(x, 'a', place->tag, place->value, none);
     }
@@ -172,7 +172,7 @@ static void join_all(const struct kap_incidents *x, struct joining *j, struct tr
 }
 
 /* The places of the problem, the smallest one first; the number nplaces stands for all hosts of the task. */
-static size_t sort_places(const struct kap_problem *p, size_t ret[KAP_PROBLEM_PLACES + 1])
+static size_t sort_places(const struct kap_incident_alert *p, size_t ret[KAP_PROBLEM_PLACES + 1])
 {
     size_t n = 0;
     for (size_t i = 0; i < p->nplaces; i++) {

@@ -2,7 +2,7 @@
 
 #include "base/data/binary.h"
 #include "base/mem.h"
-#include "base/small.h"
+#include "base/small_alloc.h"
 
 #include <stdlib.h>
 
@@ -255,13 +255,13 @@ static struct problem *add(struct kap_incidents *x, const struct alert *a, int64
     struct problem *p = kap_small_calloc(sizeof *p + host_at + host.n + 1);
     memcpy(p->text, a->id.p, a->id.n);
     memcpy(p->text + host_at, host.p, host.n);
-    p->shown = (struct kap_problem){ .topic = a->topic,
-                                     .id = kap_strn(p->text, a->id.n),
-                                     .host_tag = host_tag,
-                                     .host = kap_strn(p->text + host_at, host.n),
-                                     .by = KAP_STR(""),
-                                     .note = KAP_STR(""),
-                                     .begun_ns = begun_ns };
+    p->shown = (struct kap_incident_alert){ .topic = a->topic,
+                                            .id = kap_strn(p->text, a->id.n),
+                                            .host_tag = host_tag,
+                                            .host = kap_strn(p->text + host_at, host.n),
+                                            .by = KAP_STR(""),
+                                            .note = KAP_STR(""),
+                                            .begun_ns = begun_ns };
     link_problem(x, p, a);
     kap_table_add(&x->by_row, row_hash(a->topic, a->id, begun_ns), p);
     KAP_GROW(x->v, x->cap, x->n + 1);
@@ -299,7 +299,7 @@ static void set_acknowledgement(struct problem *p, struct kap_str by, struct kap
     p->shown.by_ns = by_ns;
 }
 
-/* See struct kap_problem. */
+/* See struct kap_incident_alert. */
 static const struct kap_sym *find_host(const struct kap_listed_alert *a, struct kap_str *ret)
 {
     static const struct kap_sym *host;
@@ -373,8 +373,8 @@ bool kap_incidents_note_present(struct kap_incidents *x, const struct kap_listed
     return note(x, a, true);
 }
 
-void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, const struct kap_problem *p), void *ctx,
-                         int64_t now_ns)
+void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, const struct kap_incident_alert *p),
+                         void *ctx, int64_t now_ns)
 {
     kap_lock(&x->lock);
     for (size_t i = 0; i < x->n && x->nended < x->n; i++)
@@ -391,7 +391,8 @@ static void set_placed(struct kap_incidents *x, struct problem *p)
     p->is_placed = true;
 }
 
-void kap_incidents_unplaced(struct kap_incidents *x, void (*fn)(void *ctx, const struct kap_problem *p), void *ctx)
+void kap_incidents_unplaced(struct kap_incidents *x, void (*fn)(void *ctx, const struct kap_incident_alert *p),
+                            void *ctx)
 {
     kap_lock(&x->lock);
     for (size_t i = x->n; i-- > 0 && x->nunplaced;) {
@@ -406,20 +407,20 @@ void kap_incidents_unplaced(struct kap_incidents *x, void (*fn)(void *ctx, const
 }
 
 /* Members may count differently for a moment. All of them take the same result: the highest numbers. */
-static bool says_more(const struct kap_problem *a, const struct kap_problem *than)
+static bool says_more(const struct kap_incident_alert *a, const struct kap_incident_alert *than)
 {
     if (a->hosts != than->hosts || a->nplaces != than->nplaces)
         return a->hosts != than->hosts ? a->hosts > than->hosts : a->nplaces > than->nplaces;
     int c = 0;
     for (size_t i = 0; i < a->nplaces && c == 0; i++) {
-        const struct kap_place *p = &a->places[i], *q = &than->places[i];
+        const struct kap_location *p = &a->places[i], *q = &than->places[i];
         c = p->hosts != q->hosts ? (p->hosts > q->hosts ? 1 : -1) : kap_str_cmp(p->tag, q->tag);
         c = c ? c : kap_str_cmp(p->value, q->value);
     }
     return c > 0;
 }
 
-static void set_places(struct kap_incidents *x, struct problem *p, const struct kap_problem *from)
+static void set_places(struct kap_incidents *x, struct problem *p, const struct kap_incident_alert *from)
 {
     size_t room = from->nplaces * sizeof *from->places;
     for (size_t i = 0; i < from->nplaces; i++)
@@ -427,12 +428,12 @@ static void set_places(struct kap_incidents *x, struct problem *p, const struct 
     incidents_drop_traits(x, p);
     kap_free(p->where);
     p->where = kap_alloc(room + 1);
-    p->shown.places = (struct kap_place *)(void *)p->where;
+    p->shown.places = (struct kap_location *)(void *)p->where;
     p->shown.nplaces = from->nplaces;
     p->shown.hosts = from->hosts;
     char *to = p->where + from->nplaces * sizeof *from->places;
     for (size_t i = 0; i < from->nplaces; i++) {
-        struct kap_place *place = &p->shown.places[i];
+        struct kap_location *place = &p->shown.places[i];
         *place = from->places[i];
         place->tag = kap_strn(to, place->tag.n);
         to = kap_put_bytes(to, from->places[i].tag.p, place->tag.n);
@@ -444,7 +445,7 @@ static void set_places(struct kap_incidents *x, struct problem *p, const struct 
 
 /* --- binary form --- */
 
-void kap_problem_pack(const struct kap_problem *p, struct kap_buf *out)
+void kap_problem_pack(const struct kap_incident_alert *p, struct kap_buf *out)
 {
     const struct kap_str texts[] = { kap_sym_str(p->topic),    kap_sym_str(p->task),
                                      kap_sym_str(p->node),     p->id,
@@ -481,8 +482,8 @@ static uint32_t get_hosts(struct kap_reader *r)
 static bool unpack(struct kap_incidents *x, struct kap_str packed)
 {
     struct kap_reader r = { .in = packed };
-    struct kap_place places[KAP_PROBLEM_PLACES];
-    struct kap_problem p = { .places = places, .by = KAP_STR(""), .note = KAP_STR("") };
+    struct kap_location places[KAP_PROBLEM_PLACES];
+    struct kap_incident_alert p = { .places = places, .by = KAP_STR(""), .note = KAP_STR("") };
     struct alert a;
     const uint8_t version = kap_get_byte(&r, "version"), flags = kap_get_byte(&r, "flags");
     const struct kap_str topic = kap_get_bytes(&r, "topic"), task = kap_get_bytes(&r, "task"),
@@ -547,7 +548,7 @@ static void count(struct incident *i)
     in->level = KAP_LEVEL_OK;
     in->has_place = i->place != NULL;
     in->nproblems = in->nalerts = in->nopen = in->times = 0;
-    for (const struct kap_problem *s = in->first; s; s = s->next) {
+    for (const struct kap_incident_alert *s = in->first; s; s = s->next) {
         struct problem *p = (struct problem *)(uintptr_t)s;
         p->time = p->earlier && p->earlier->incident == i ? p->earlier->time + 1 : 1;
         in->times = KAP_MAX(in->times, (size_t)p->time);

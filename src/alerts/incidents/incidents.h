@@ -19,26 +19,26 @@ enum { KAP_INCIDENT_ID_LEN = 16, KAP_PROBLEM_PLACES = 8 };
 
 struct kap_incidents;
 
-struct kap_place { /* a tag value that the series of a host have in common */
+struct kap_location { /* a tag value that the series of a host have in common */
     struct kap_str tag, value;
     uint32_t hosts; /* that the task watches there */
 };
 
-struct kap_problem {
+struct kap_incident_alert {
     const struct kap_sym *topic, *task, *node;
     struct kap_str id; /* of the event */
     /* What it is about: the tag `host`, else the first tag whose value the event ID contains, else the event ID, without
      * a tag. */
     const struct kap_sym *host_tag;
     struct kap_str host;
-    enum kap_level level;       /* the highest */
-    uint32_t hosts;             /* that the task watches; 0: not known */
-    int64_t begun_ns, ended_ns; /* times of the data; ended_ns 0: it is open */
-    struct kap_str by, note;    /* who had acknowledged it when it ended */
-    int64_t by_ns;              /* 0: nobody */
-    struct kap_place *places;   /* sorted by tag */
+    enum kap_level level;        /* the highest */
+    uint32_t hosts;              /* that the task watches; 0: not known */
+    int64_t begun_ns, ended_ns;  /* times of the data; ended_ns 0: it is open */
+    struct kap_str by, note;     /* who had acknowledged it when it ended */
+    int64_t by_ns;               /* 0: nobody */
+    struct kap_location *places; /* sorted by tag */
     size_t nplaces;
-    const struct kap_problem *next; /* the next one of its incident, in the order in which they began */
+    const struct kap_incident_alert *next; /* the next one of its incident, in the order in which they began */
 };
 
 struct kap_incident {
@@ -48,7 +48,7 @@ struct kap_incident {
     size_t nproblems, nalerts, nopen;
     bool has_place; /* it is about many hosts of a location */
     size_t times;   /* how often the alert that came back most often began */
-    const struct kap_problem *first;
+    const struct kap_incident_alert *first;
 };
 
 struct kap_incidents *kap_incidents_new(void);
@@ -62,13 +62,14 @@ bool kap_incidents_note_present(struct kap_incidents *x, const struct kap_listed
 
 /* Ends open problems whose alerts do not exist any more, and whose end was not reported. exists() must not call this
  * module. */
-void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, const struct kap_problem *p), void *ctx,
-                         int64_t now_ns);
+void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, const struct kap_incident_alert *p),
+                         void *ctx, int64_t now_ns);
 
 /* Calls fn with each open problem whose place is not known, once. fn must not call this module. */
-void kap_incidents_unplaced(struct kap_incidents *x, void (*fn)(void *ctx, const struct kap_problem *p), void *ctx);
+void kap_incidents_unplaced(struct kap_incidents *x, void (*fn)(void *ctx, const struct kap_incident_alert *p),
+                            void *ctx);
 /* Appends the problem in binary form, for members that do not know it and for the time after a restart. */
-void kap_problem_pack(const struct kap_problem *p, struct kap_buf *out);
+void kap_problem_pack(const struct kap_incident_alert *p, struct kap_buf *out);
 /* Takes in what others know of some problems. Readers see all of it or nothing. Returns how many of them are problems in
  * binary form. */
 size_t kap_incidents_unpack(struct kap_incidents *x, const struct kap_str *packed, size_t n);

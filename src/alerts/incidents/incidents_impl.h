@@ -33,7 +33,7 @@ struct trait {
 };
 
 struct problem {
-    struct kap_problem shown;
+    struct kap_incident_alert shown;
     uint64_t number;                 /* the ID of an incident that begins with it */
     struct problem *earlier, *later; /* of the same alert */
     bool is_placed;                  /* its place is known, or was looked for */
@@ -81,7 +81,7 @@ void incidents_group(struct kap_incidents *x);
 void incidents_forget_from(struct kap_incidents *x, size_t order); /* incidents whose first problem is not before it */
 
 /* The task, or the topic of an alert without one. */
-static inline const struct kap_sym *problem_rule(const struct kap_problem *p)
+static inline const struct kap_sym *problem_rule(const struct kap_incident_alert *p)
 {
     return p->task->n ? p->task : p->topic;
 }

@@ -54,7 +54,7 @@ static void find_rules(struct kap_incidents *x, const struct incident *i, struct
         .host_tag = i->shown.first->host_tag, .host = i->shown.first->host, .tag = KAP_STR(""), .value = KAP_STR("")
     };
     x->seen++;
-    for (const struct kap_problem *s = i->shown.first; s; s = s->next) {
+    for (const struct kap_incident_alert *s = i->shown.first; s; s = s->next) {
         const struct problem *p = (const struct problem *)(const void *)s;
         struct rule *rule = rule_of(r, problem_rule(s));
         r->hosts += p->host->seen != x->seen;

@@ -4,7 +4,7 @@
 #ifndef KAP_ALERTS_NOTIFY_DESTINATION_H
 #define KAP_ALERTS_NOTIFY_DESTINATION_H
 
-#include "alerts/notify/instance.h"
+#include "alerts/notify/handler_instance.h"
 
 /* Sets the handler's `destination` and `version`. `given`: its options as they were defined; NULL: it is of a script. */
 void kap_destination_set(struct kap_handler *h, const json_t *given);

@@ -458,7 +458,7 @@ bool dispatch_may_leave(void *job)
     struct kap_dispatch *d = j->dispatch;
     kap_lock(&d->lock);
     const int64_t now = dispatch_now(d);
-    const int64_t wait = j->left_ns ? 0 : kap_reach_wait(&j->lane->reach, &d->caution, now);
+    const int64_t wait = j->left_ns ? 0 : kap_reachability_wait(&j->lane->reach, &d->caution, now);
     j->held = wait > 0 || dispatch_is_void(d, j);
     if (wait > 0)
         j->lane->held_ns = now + wait;
@@ -738,7 +738,7 @@ void kap_dispatch_ended(struct kap_dispatch *d, struct kap_str topic, struct kap
     kap_unlock(&d->lock);
 }
 
-void kap_dispatch_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_caution *caution)
+void kap_dispatch_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_reachability_rule *caution)
 {
     atomic_store(&d->lease_ns, until_ns);
     if (memcmp(&d->caution, caution, sizeof *caution) == 0) /* only this thread changes it */

@@ -22,8 +22,8 @@
 #ifndef KAP_ALERTS_NOTIFY_DISPATCH_H
 #define KAP_ALERTS_NOTIFY_DISPATCH_H
 
-#include "alerts/notify/reach.h"
-#include "alerts/notify/sent.h"
+#include "alerts/notify/reachability.h"
+#include "alerts/notify/sent_content.h"
 #include "alerts/state/topics.h"
 #include "base/clock.h"
 
@@ -135,7 +135,7 @@ size_t kap_dispatch_each(struct kap_dispatch *d, size_t most, void (*fn)(void *c
 /* Sets the lease: events may be sent until then, by the clock of the options; INT64_MAX, the initial value: always.
  * After a pause of the process or a network partition nothing is sent before the member has contact with its cluster
  * again. Requests that no endpoint has accepted when the lease ends are cancelled. */
-void kap_dispatch_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_caution *caution);
+void kap_dispatch_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_reachability_rule *caution);
 
 struct kap_dispatch_stats { /* of one handler of one topic; strings are borrowed for the call */
     struct kap_str topic, handler;

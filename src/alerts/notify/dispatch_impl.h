@@ -1,9 +1,9 @@
 /* What the files of the dispatcher share: dispatch.c schedules attempts, dispatch_run.c has the threads that make them,
- * dispatch_retry.c handles their results, dispatch_show.c has lists and statistics. */
+ * dispatch_retry.c handles their results, dispatch_stats.c has lists and statistics. */
 #ifndef KAP_ALERTS_NOTIFY_DISPATCH_IMPL_H
 #define KAP_ALERTS_NOTIFY_DISPATCH_IMPL_H
 
-#include "alerts/notify/awaited.h"
+#include "alerts/notify/awaited_events.h"
 #include "alerts/notify/burst.h"
 #include "alerts/notify/dispatch.h"
 #include "alerts/notify/http_send.h"
@@ -79,7 +79,7 @@ struct lane { /* a handler of a topic */
     size_t pending, running;
     int64_t failing_ns, failed_ns; /* the first failure since a delivery, and the latest; 0: none */
     int64_t waits_ns;              /* since when deliveries are pending, or the latest success since then */
-    struct kap_reach reach;
+    struct kap_reachability reach;
     int64_t answered_ns;        /* the latest delivery */
     int64_t held_ns;            /* while members are unreachable: no attempt before this time */
     struct kap_awaited awaited; /* of a handler that gets events in order */
@@ -135,7 +135,7 @@ struct kap_dispatch {
     atomic_bool ends;                   /* the same as `stopping`, for handlers */
     atomic_bool has_cancelled_failures; /* else kap_dispatch_ended() has nothing to do, and takes no lock */
     _Atomic int64_t lease_ns;           /* no event is sent after this time */
-    struct kap_caution caution;
+    struct kap_reachability_rule caution;
     bool cuts; /* attempts with cancelled deliveries have to be ended */
     struct kap_random random;
     struct kap_map *lanes;
@@ -191,7 +191,7 @@ void dispatch_forget_failure(struct queue *q);
 void dispatch_finish(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                      bool answered);
 
-/* dispatch_shares.c */
+/* dispatch_quotas.c */
 /* False: the job's server has its share of the pool, and the job waits for its turn. */
 bool dispatch_enter_share(struct kap_dispatch *d, struct job *j);
 /* Queues the next job of that server for the calling thread. */

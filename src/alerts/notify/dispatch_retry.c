@@ -2,7 +2,7 @@
 #include "alerts/notify/dispatch_impl.h"
 
 #include "base/duration.h"
-#include "base/expect.h"
+#include "base/prefetch.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/shadow.h"
@@ -206,7 +206,7 @@ void dispatch_finish(struct kap_dispatch *d, struct job *j, const enum kap_verdi
     kap_clock_hold();
     for (size_t i = 0; i < j->n; i++) {
         if (i + 1 < j->n)
-            kap_expect_change(j->attempts[i + 1].queue);
+            kap_prefetch_for_write(j->attempts[i + 1].queue);
         const enum kap_verdict settled = settle(j->attempts[i].queue, verdicts[i]);
         const bool ends = settled == KAP_RETRY && (gone || is_too_old(d, j->attempts[i].queue->first));
         const enum kap_verdict verdict = ends ? KAP_GIVE_UP : settled;

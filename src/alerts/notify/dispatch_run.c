@@ -335,7 +335,7 @@ static void await_endpoints(struct kap_dispatch *d, int pause_ms)
 void *dispatch_http(void *arg)
 {
     struct kap_dispatch *d = arg;
-    struct kap_watched watched = { .name = "the dispatcher", .fatal_s = FATAL_S };
+    struct kap_watched_thread watched = { .name = "the dispatcher", .fatal_s = FATAL_S };
     kap_watched_begin(&watched);
     for (bool waited = false;; kap_progress_made()) {
         kap_lock(&d->lock);

@@ -1,6 +1,6 @@
 #include "alerts/notify/event_template.h"
 
-#include "alerts/notify/from_data.h"
+#include "alerts/notify/escape_data.h"
 #include "alerts/notify/group_data.h"
 #include "alerts/notify/link.h"
 #include "base/mem.h"

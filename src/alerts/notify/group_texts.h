@@ -3,7 +3,7 @@
 #ifndef KAP_ALERTS_NOTIFY_GROUP_TEXTS_H
 #define KAP_ALERTS_NOTIFY_GROUP_TEXTS_H
 
-#include "alerts/notify/instance.h"
+#include "alerts/notify/handler_instance.h"
 
 /* Sets the templates of the handler, and refuses settings that its kind cannot have. */
 enum kap_status kap_handler_parse_texts(struct kap_handler *h, const struct kap_handler_spec *spec,

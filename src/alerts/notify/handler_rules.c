@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "base/typed_time.h"
+#include "base/time_input.h"
 
 #include <strings.h>
 

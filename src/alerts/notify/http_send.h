@@ -17,11 +17,11 @@ struct kap_http_send {
     struct curl_slist *headers;
     struct kap_buf body; /* of the response */
     char error[CURL_ERROR_SIZE];
-    char blocked[96]; /* the address that was blocked (base/blocked.h); "": none */
+    char blocked[96]; /* the address that was blocked (base/blocked_addresses.h); "": none */
     bool has_tried;   /* it tried to connect to an address that is not blocked */
     int fd;           /* of the connection; -1: unknown */
     struct kap_handler_env env;
-    struct kap_strings secrets; /* that the request may contain: see alerts/notify/sent.h */
+    struct kap_strings secrets; /* that the request may contain: see alerts/notify/sent_content.h */
     struct kap_str
         without_data; /* a shorter body, for endpoints that reject the request as too large; empty: it is not large */
     unsigned amended, moved; /* how often a response changed the request, or redirected it */

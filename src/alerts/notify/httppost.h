@@ -4,7 +4,7 @@
 #define KAP_ALERTS_NOTIFY_HTTPPOST_H
 
 #include "alerts/notify/handler.h"
-#include "base/names.h"
+#include "base/name_set.h"
 
 #define KAP_HTTPPOST_TEMPLATE_BYTES (1024 * 1024) /* of a file with a template */
 

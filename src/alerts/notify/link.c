@@ -1,6 +1,6 @@
 #include "alerts/notify/link.h"
 
-#include "alerts/notify/answer.h"
+#include "alerts/notify/action_link.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "base/url.h"
@@ -84,7 +84,7 @@ static struct kap_str answer_at(struct kap_str console, const char *token, const
 {
     KAP_AUTO_BUF struct kap_buf url = { 0 };
     add_base(&url, console);
-    kap_buf_addf(&url, KAP_ANSWER_PATH "%s%s", token, what);
+    kap_buf_addf(&url, KAP_ACTION_LINK_PATH "%s%s", token, what);
     return kap_arena_str(arena, kap_buf_str(&url));
 }
 
@@ -93,7 +93,7 @@ struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct
     const struct kap_link_env *links = &env->links;
     struct kap_links ret = { .page = KAP_STR(""), .anything = KAP_STR("") };
     struct kap_str consoles[KAP_CONSOLES_MAX];
-    char token[KAP_ANSWER_TOKEN + 1];
+    char token[KAP_ACTION_LINK_TOKEN + 1];
     const size_t n = order(links, consoles);
     if (n == 0)
         return ret;

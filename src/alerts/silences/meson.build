@@ -2,7 +2,7 @@ sources += files(
     'matcher.c',
     'matcher_list.c',
     'silence.c',
-    'silence_make.c',
+    'silence_create.c',
     'silences.c',
     'time_window.c',
 )

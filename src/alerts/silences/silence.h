@@ -70,7 +70,7 @@ bool kap_silence_matches(const struct kap_silence *s, const struct kap_event *ev
 bool kap_silence_matches_any_level(const struct kap_silence *s, const struct kap_event *ev);
 bool kap_silence_holds_at(const struct kap_silence *s, int64_t now_ns);
 
-/* For its alert with that index: see struct kap_alert_marks. */
+/* For its alert with that index: see struct kap_alert_timestamps. */
 static inline int64_t kap_silence_seen_ns(const struct kap_silence *s, size_t i)
 {
     return s->alerts[i].seen_ns ? s->alerts[i].seen_ns : s->created_ns;

@@ -51,7 +51,7 @@ struct kap_silences {
     int64_t looked_ns, edge_ns; /* its previous call; the next time that a silence begins or ends */
 };
 
-int64_t kap_alert_marks_latest(const struct kap_alert_marks *m)
+int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *m)
 {
     int64_t latest_ns = m->began_ns;
     for (size_t i = 0; i < KAP_COUNT(m->reached_ns); i++)
@@ -157,13 +157,13 @@ static void remove_places(struct kap_silences *ss, const struct entry *e)
     }
 }
 
-static bool is_of_occurrence(const struct place *p, const struct kap_alert_marks *marks)
+static bool is_of_active_alert(const struct place *p, const struct kap_alert_timestamps *marks)
 {
     return !marks || !p->e->s.until_ok || kap_silence_seen_ns(&p->e->s, p->i) >= marks->began_ns;
 }
 
 /* An acknowledgement ends for good when its alert gets worse. */
-static bool is_exceeded(const struct place *p, const struct kap_alert_marks *marks)
+static bool is_exceeded(const struct place *p, const struct kap_alert_timestamps *marks)
 {
     for (int l = KAP_LEVEL_CRITICAL; marks && p->e->s.is_on_it && l > (int)p->e->s.alerts[p->i].level; l--)
         if (marks->reached_ns[l] > kap_silence_seen_ns(&p->e->s, p->i))
@@ -171,12 +171,12 @@ static bool is_exceeded(const struct place *p, const struct kap_alert_marks *mar
     return false;
 }
 
-static bool place_holds(const struct place *p, enum kap_level level, const struct kap_alert_marks *marks,
+static bool place_holds(const struct place *p, enum kap_level level, const struct kap_alert_timestamps *marks,
                         int64_t now_ns)
 {
     const struct kap_silence *s = &p->e->s;
     return level != KAP_LEVEL_OK && level <= s->alerts[p->i].level && (s->levels == 0 || s->levels >> level & 1) &&
-           is_of_occurrence(p, marks) && !is_exceeded(p, marks) && kap_silence_holds_at(s, now_ns);
+           is_of_active_alert(p, marks) && !is_exceeded(p, marks) && kap_silence_holds_at(s, now_ns);
 }
 
 /* --- by pattern --- */
@@ -379,7 +379,7 @@ bool kap_silences_changes(struct kap_silences *ss, int64_t now_ns,
 
 enum { HOLDING = 16 }; /* maximum number of silences of a single alert that are reported */
 
-void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_marks *marks,
+void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_timestamps *marks,
                           int64_t now_ns, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
 {
     const struct entry *found[HOLDING];
@@ -401,7 +401,7 @@ void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, c
 }
 
 bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
-                        const struct kap_alert_marks *marks, int64_t now_ns,
+                        const struct kap_alert_timestamps *marks, int64_t now_ns,
                         void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                         void *ctx)
 {
@@ -410,7 +410,7 @@ bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct ka
     kap_lock(&ss->lock);
     for (const struct place *p = places_of(ss, topic, event); p; p = p->next) {
         if (!p->e->s.is_on_it || (latest && latest->s.created_ns >= p->e->s.created_ns) ||
-            !is_of_occurrence(p, marks) ||
+            !is_of_active_alert(p, marks) ||
             (now_ns && (is_exceeded(p, marks) || !kap_silence_holds_at(&p->e->s, now_ns))))
             continue;
         latest = p->e;

@@ -12,11 +12,11 @@ enum { KAP_SILENCES_MAX = 10000 };
 /* When the level of an alert has changed, by the wall clock of the leader. The times of one alert increase, whatever the
  * clocks do. An acknowledgement has the latest one that its author has seen (kap_silence_alert.seen_ns), so it never applies to
  * a later occurrence, or after the alert has got worse. */
-struct kap_alert_marks {
+struct kap_alert_timestamps {
     int64_t began_ns;                           /* the present occurrence */
     int64_t reached_ns[KAP_LEVEL_CRITICAL + 1]; /* the latest change to each level; 0: there was none */
 };
-int64_t kap_alert_marks_latest(const struct kap_alert_marks *m);
+int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *m);
 
 struct kap_silences;
 
@@ -32,12 +32,12 @@ void kap_silences_each(struct kap_silences *ss, void (*fn)(void *ctx, const stru
 
 /* Calls fn for each silence that is active at that time and matches the event. `marks`: of its alert; NULL: they are not
  * known, and each silence that names the alert counts. */
-void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_marks *marks,
+void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_timestamps *marks,
                           int64_t now_ns, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
 /* Calls fn with the latest acknowledgement of the present occurrence. False: there is none. `now_ns` 0: includes one that has
  * expired, or whose alert has got worse. */
 bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
-                        const struct kap_alert_marks *marks, int64_t now_ns,
+                        const struct kap_alert_timestamps *marks, int64_t now_ns,
                         void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                         void *ctx);
 

@@ -28,7 +28,7 @@ static void note_answer(void *ctx, const struct kap_silence *s, const struct kap
 }
 
 /* A person who begins a shift, or to whom the alert is handed over, is paged although it is acknowledged. That page has to ring. */
-static bool is_page_answered(const struct kap_occurrence *o, const struct kap_alert_receipt *r, int64_t answered_ns)
+static bool is_page_answered(const struct kap_active_alert *o, const struct kap_nflog_entry *r, int64_t answered_ns)
 {
     for (size_t i = 0; i < o->nescalations; i++)
         if (r->queued_ns < o->escalations[i].acknowledged_ns)
@@ -41,29 +41,29 @@ struct sharing {
 };
 
 /* The service has one incident for an event ID, whichever rows and handlers report it. */
-static struct sharing find_sharing(const struct kap_review *v, uint64_t address)
+static struct sharing find_sharing(const struct kap_reconcile *v, uint64_t address)
 {
     const struct kap_str id = kap_state_id(v->o->state);
-    const struct kap_occurrence *o;
+    const struct kap_active_alert *o;
     struct sharing ret = { 0 };
     struct answer answer;
     for (size_t at = 0; (o = kap_table_match(&v->ts->table.pinned, kap_str_hash(id), &at));)
-        for (size_t i = 0; i < o->nreceipts && o->level != KAP_LEVEL_OK; i++) {
-            const struct kap_alert_receipt *r = &o->receipts[i];
+        for (size_t i = 0; i < o->nflog_count && o->level != KAP_LEVEL_OK; i++) {
+            const struct kap_nflog_entry *r = &o->nflog[i];
             if (!r->is_open || r->destination.address != address || !kap_str_eq(kap_state_id(o->state), id))
                 continue;
             ret.is_acknowledged |= r->is_acknowledged;
-            ret.has_unanswered |= !kap_owed_acknowledgement(v->ts, o, v->now_ns, note_answer, &answer);
+            ret.has_unanswered |= !kap_due_acknowledgement(v->ts, o, v->now_ns, note_answer, &answer);
         }
     return ret;
 }
 
 /* It waits for the problem to arrive, as it would replace a notification that fails. */
-static void send_acknowledgement(struct kap_review *v, struct kap_alert_receipt *r)
+static void send_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry *r)
 {
     const struct sharing others = find_sharing(v, r->destination.address);
-    if (kap_alert_receipt_is_pending(r) || others.has_unanswered) {
-        kap_review_again(v, v->now_ns + POLL_NS);
+    if (kap_nflog_is_pending(r) || others.has_unanswered) {
+        kap_reconcile_again(v, v->now_ns + POLL_NS);
         return;
     }
     if (r->confirmed == KAP_LEVEL_OK)
@@ -71,7 +71,7 @@ static void send_acknowledgement(struct kap_review *v, struct kap_alert_receipt 
     r->is_acknowledged = true;
     if (others.is_acknowledged)
         return;
-    struct kap_event *shown = kap_review_shown(v), *ev = kap_event_derive(shown, shown->topic);
+    struct kap_event *shown = kap_reconcile_shown(v), *ev = kap_event_derive(shown, shown->topic);
     ev->level = ev->previous = ev->before = r->confirmed;
     ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
     struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_name_of(v->o));
@@ -79,40 +79,40 @@ static void send_acknowledgement(struct kap_review *v, struct kap_alert_receipt 
     e->handler = kap_sym_str(r->handler);
 }
 
-static void review_receipt(struct kap_review *v, struct kap_alert_receipt *r, int64_t answered_ns)
+static void reconcile_receipt(struct kap_reconcile *v, struct kap_nflog_entry *r, int64_t answered_ns)
 {
     const struct kap_str id = kap_sym_str(r->handler);
     const bool is_contact = kap_is_contact(id);
     struct kap_handler *h = is_contact ? kap_topics_contact(v->ts, id) : kap_topic_handler(v->o->topic, r->handler);
     if (h && kap_handler_takes_acknowledgements(h) && (!is_contact || is_page_answered(v->o, r, answered_ns)) &&
-        kap_owed_has_destination(v, h, r))
+        kap_due_has_destination(v, h, r))
         send_acknowledgement(v, r);
     if (is_contact)
         kap_handler_unref(h);
 }
 
 /* The row that holds the page of a storm may have ended, and so cannot be acknowledged. It is reviewed while the storm lasts. */
-static void answer_storm(const struct kap_review *v)
+static void answer_storm(const struct kap_reconcile *v)
 {
-    struct kap_occurrence *holder;
+    struct kap_active_alert *holder;
     for (size_t at = 0; (holder = kap_table_match(&v->ts->table.holders, v->storm.key, &at));)
         holder->is_storm_answered |= holder->storm == v->storm.key && holder->level == KAP_LEVEL_OK;
 }
 
-void kap_acknowledgement_review(struct kap_review *v)
+void kap_acknowledgement_reconcile(struct kap_reconcile *v)
 {
-    struct kap_occurrence *o = v->o;
+    struct kap_active_alert *o = v->o;
     struct answer answer = { .time_ns = v->now_ns };
     const bool is_open = o->level != KAP_LEVEL_OK;
     o->is_storm_answered &= !is_open;
-    const bool is_acknowledged = is_open ? kap_owed_acknowledgement(v->ts, o, v->now_ns, note_answer, &answer)
+    const bool is_acknowledged = is_open ? kap_due_acknowledgement(v->ts, o, v->now_ns, note_answer, &answer)
                                          : o->is_storm_answered;
     if (answer.covers_incident && v->storm.key)
         answer_storm(v);
-    for (size_t i = 0; i < o->nreceipts; i++) {
-        struct kap_alert_receipt *r = &o->receipts[i];
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        struct kap_nflog_entry *r = &o->nflog[i];
         r->is_acknowledged &= is_acknowledged || !is_open;
         if (is_acknowledged && r->is_open && !r->is_acknowledged)
-            review_receipt(v, r, answer.time_ns);
+            reconcile_receipt(v, r, answer.time_ns);
     }
 }

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
-#include "base/expect.h"
+#include "base/prefetch.h"
 #include "base/lock.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -74,7 +74,7 @@ void kap_alert_changes_add(struct kap_alert_changes *q, const struct kap_alert_c
     q->inbox.v[q->inbox.n++] = *c;
     const size_t n = q->inbox.n;
     for (size_t at = 0; n < q->inbox.cap && at < sizeof *c; at += LINE_BYTES) /* The thread has read it last. */
-        kap_expect_change((const char *)&q->inbox.v[n] + at);
+        kap_prefetch_for_write((const char *)&q->inbox.v[n] + at);
     if (!atomic_exchange(&q->is_woken, true) || n == GATHERED)
         pthread_cond_signal(&q->some);
     kap_unlock(&q->lock);

@@ -12,7 +12,7 @@
 
 enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED, ARRIVED_LATE, DELETE_TOPIC, FORGET_TASK };
 
-static void add_group(enum command kind, const struct kap_alert_of *who, struct kap_buf *out)
+static void add_group(enum command kind, const struct kap_alert_lookup *who, struct kap_buf *out)
 {
     const struct kap_str texts[] = { who->anonymous, who->named, who->group, who->id };
     kap_add_u64(out, kind);
@@ -21,9 +21,9 @@ static void add_group(enum command kind, const struct kap_alert_of *who, struct 
         kap_add_str(out, texts[i]);
 }
 
-static struct kap_alert_of get_group(struct kap_reader *r)
+static struct kap_alert_lookup get_group(struct kap_reader *r)
 {
-    struct kap_alert_of who = { .rule = get_sym(r) };
+    struct kap_alert_lookup who = { .rule = get_sym(r) };
     struct kap_str *const texts[] = { &who.anonymous, &who.named, &who.group, &who.id };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         *texts[i] = kap_get_bytes(r, "group");
@@ -35,14 +35,14 @@ static struct kap_alert_of get_group(struct kap_reader *r)
     return who;
 }
 
-static struct kap_occurrence *get_row(struct kap_topics *ts, struct kap_reader *r)
+static struct kap_active_alert *get_row(struct kap_topics *ts, struct kap_reader *r)
 {
     const struct kap_str topic = kap_get_bytes(r, "topic");
     return kap_row_find(ts, topic, kap_get_bytes(r, "event"));
 }
 
 struct rows {
-    struct kap_occurrence **v;
+    struct kap_active_alert **v;
     size_t n, cap;
 };
 
@@ -50,7 +50,7 @@ struct rows {
 static struct rows rows_of(struct kap_topics *ts, uint64_t key)
 {
     struct rows rows = { 0 };
-    struct kap_occurrence *o;
+    struct kap_active_alert *o;
     for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
         size_t i = 0;
         while (i < rows.n && rows.v[i] != o)
@@ -70,7 +70,7 @@ struct ending {                 /* of some sources of a row */
     const char *reason;
 };
 
-static const char *reason_of(void *ctx, const struct kap_source *s)
+static const char *reason_of(void *ctx, const struct kap_alert_source *s)
 {
     const struct ending *e = ctx;
     return (!e->key || s->key == e->key) && (!e->rule || s->rule == e->rule) && s->time_ns <= e->last_ns ? e->reason
@@ -79,7 +79,7 @@ static const char *reason_of(void *ctx, const struct kap_source *s)
 
 /* --- a changed task --- */
 
-void kap_command_continue(const struct kap_alert_of *who, struct kap_buf *out)
+void kap_command_continue(const struct kap_alert_lookup *who, struct kap_buf *out)
 {
     add_group(CONTINUE, who, out);
 }
@@ -92,22 +92,22 @@ static bool is_of_run(struct kap_topics *ts, const struct kap_topic *t, const st
 
 /* Gives the alert to another topic of its node. If the node has raised an event there already, only the receipts and the
  * steps are added. */
-static void copy_row(struct kap_topics *ts, const struct kap_occurrence *from, struct kap_str topic,
-                     const struct kap_alert_of *who, bool moves, struct kap_effects *effects)
+static void copy_row(struct kap_topics *ts, const struct kap_active_alert *from, struct kap_str topic,
+                     const struct kap_alert_lookup *who, bool moves, struct kap_effects *effects)
 {
     KAP_AUTO_BUF struct kap_buf cells = { 0 };
-    kap_occurrence_encode(from, &cells);
-    struct kap_occurrence *copy = kap_occurrence_decode(kap_buf_str(&cells));
+    kap_active_alert_encode(from, &cells);
+    struct kap_active_alert *copy = kap_active_alert_decode(kap_buf_str(&cells));
     struct kap_topic *t = kap_topics_for_event(ts, topic);
     struct kap_state *st = kap_state_find(t, who->id);
     if (!moves) {
-        copy->nreceipts = copy->nescalations = 0;
+        copy->nflog_count = copy->nescalations = 0;
         copy->is_assumed = !ts->opts.persist; /* then the states of anonymous topics go with each run */
         copy->assumed = copy->level;
     }
-    if (st && (is_of_run(ts, t, st, who->run) || (st->occurrence && st->occurrence->level != KAP_LEVEL_OK))) {
-        kap_occurrence_merge(kap_row_occurrence(ts, t, st, who->rule), copy, copy);
-        kap_occurrence_free(copy);
+    if (st && (is_of_run(ts, t, st, who->run) || (st->active_alert && st->active_alert->level != KAP_LEVEL_OK))) {
+        kap_active_alert_merge(kap_row_active_alert(ts, t, st, who->rule), copy, copy);
+        kap_active_alert_free(copy);
     } else {
         struct kap_event *ev = kap_row_event(from, kap_state_event(ts, from->topic, from->state));
         ev->topic = kap_sym_str(t->name);
@@ -115,15 +115,16 @@ static void copy_row(struct kap_topics *ts, const struct kap_occurrence *from, s
         st = kap_table_put(ts, t, ev, copy, from->state->sent);
         kap_event_unref(ev);
     }
-    struct kap_source *s = kap_source_find(st->occurrence, who->rule, kap_source_key(who->task, who->group));
+    struct kap_alert_source *s = kap_alert_source_find(st->active_alert, who->rule,
+                                                       kap_alert_source_key(who->task, who->group));
     if (s)
-        kap_source_set_rule(ts, st->occurrence, s, who->rule);
-    st->occurrence->former_topic = moves && from->former_topic ? from->former_topic : from->topic->name;
-    kap_effects_changed(ts, effects, st->occurrence);
-    kap_row_wake(ts, st->occurrence, 0);
+        kap_alert_source_set_rule(ts, st->active_alert, s, who->rule);
+    st->active_alert->former_topic = moves && from->former_topic ? from->former_topic : from->topic->name;
+    kap_effects_changed(ts, effects, st->active_alert);
+    kap_row_wake(ts, st->active_alert, 0);
 }
 
-static void move_row(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_alert_of *who,
+static void move_row(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_alert_lookup *who,
                      struct kap_effects *effects)
 {
     copy_row(ts, o, who->anonymous.n ? who->anonymous : who->named, who, true, effects);
@@ -150,10 +151,10 @@ static bool is_renumbered(const struct kap_alert_rule *was, const struct kap_ale
     return kap_str_eq(was->node, is->node) || !t || !has_node(t, was->node, was->hashes.naming);
 }
 
-static void continue_row(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_alert_of *who,
+static void continue_row(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_alert_lookup *who,
                          const struct kap_task_rules *t, struct kap_effects *effects)
 {
-    struct kap_source *s = kap_source_find(o, who->rule, kap_source_key(who->task, who->group));
+    struct kap_alert_source *s = kap_alert_source_find(o, who->rule, kap_alert_source_key(who->task, who->group));
     if (!s || s->rule == who->rule)
         return;
     const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(who->rule);
@@ -163,7 +164,7 @@ static void continue_row(struct kap_topics *ts, struct kap_occurrence *o, const 
     if (kap_str_to_i64(was.run, &was_ns) && kap_str_to_i64(is.run, &is_ns) && was_ns > is_ns)
         return; /* the replica runs an earlier definition */
     if (has_id && (kap_str_eq(row.topic, who->anonymous) || kap_str_eq(row.topic, who->named))) {
-        kap_source_set_rule(ts, o, s, who->rule);
+        kap_alert_source_set_rule(ts, o, s, who->rule);
         kap_effects_changed(ts, effects, o);
         kap_row_wake(ts, o, 0);
         if (who->named.n && was.hashes.naming && !kap_str_eq(was.topic, who->named))
@@ -185,20 +186,20 @@ static void continue_row(struct kap_topics *ts, struct kap_occurrence *o, const 
 }
 
 /* The script has got its first handlers. */
-static void add_anonymous_row(struct kap_topics *ts, const struct kap_alert_of *who, struct kap_effects *effects)
+static void add_anonymous_row(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_effects *effects)
 {
-    const struct kap_occurrence *named = who->anonymous.n ? kap_row_find(ts, who->named, who->id) : NULL;
-    if (!named || !kap_source_find(named, who->rule, kap_source_key(who->task, who->group)))
+    const struct kap_active_alert *named = who->anonymous.n ? kap_row_find(ts, who->named, who->id) : NULL;
+    if (!named || !kap_alert_source_find(named, who->rule, kap_alert_source_key(who->task, who->group)))
         return;
     const struct kap_topic *t = kap_topics_find(ts, who->anonymous);
     const struct kap_state *st = t ? kap_state_find(t, who->id) : NULL;
-    if (!st || (!(st->occurrence && st->occurrence->level) && !is_of_run(ts, t, st, who->run)))
+    if (!st || (!(st->active_alert && st->active_alert->level) && !is_of_run(ts, t, st, who->run)))
         copy_row(ts, named, who->anonymous, who, false, effects);
 }
 
 static void continue_group(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    const struct kap_alert_of who = get_group(r);
+    const struct kap_alert_lookup who = get_group(r);
     int64_t run_ns;
     if (r->bad || !kap_str_to_i64(who.run, &run_ns))
         return;
@@ -206,7 +207,7 @@ static void continue_group(struct kap_topics *ts, struct kap_reader *r, struct k
     kap_tasks_refresh(ts, who.task, true);
     kap_lock(&ts->lock);
     const struct kap_task_rules *t = kap_task_rules_of(ts, who.task);
-    const struct rows rows = rows_of(ts, kap_source_key(who.task, who.group));
+    const struct rows rows = rows_of(ts, kap_alert_source_key(who.task, who.group));
     for (size_t i = 0; i < rows.n; i++)
         continue_row(ts, rows.v[i], &who, t && t->has_nodes && t->facts.run_ns == run_ns ? t : NULL, effects);
     kap_free((void *)rows.v);
@@ -215,7 +216,7 @@ static void continue_group(struct kap_topics *ts, struct kap_reader *r, struct k
 
 /* --- ends --- */
 
-void kap_command_end_group(const struct kap_alert_of *who, int64_t last_ns, struct kap_buf *out)
+void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, struct kap_buf *out)
 {
     add_group(END_GROUP, who, out);
     add_time(out, last_ns);
@@ -223,17 +224,18 @@ void kap_command_end_group(const struct kap_alert_of *who, int64_t last_ns, stru
 
 static void end_group(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    const struct kap_alert_of who = get_group(r);
-    struct ending e = { kap_source_key(who.task, who.group), NULL, (int64_t)kap_get_le64(r, "number"),
+    const struct kap_alert_lookup who = get_group(r);
+    struct ending e = { kap_alert_source_key(who.task, who.group), NULL, (int64_t)kap_get_le64(r, "number"),
                         "its group was deleted" };
     if (r->bad)
         return;
     const struct rows rows = rows_of(ts, e.key);
     for (size_t i = 0; i < rows.n; i++) {
-        const struct kap_source *s = kap_source_find(rows.v[i], who.rule, e.key);
+        const struct kap_alert_source *s = kap_alert_source_find(rows.v[i], who.rule, e.key);
         const struct kap_str topic = kap_sym_str(rows.v[i]->topic->name);
         e.rule = s ? s->rule : NULL;
-        if (s && (kap_str_eq(topic, who.anonymous) || kap_str_eq(topic, who.named) || kap_source_awaits(s, who.rule)))
+        if (s &&
+            (kap_str_eq(topic, who.anonymous) || kap_str_eq(topic, who.named) || kap_alert_source_awaits(s, who.rule)))
             kap_sources_end(ts, rows.v[i], effects, reason_of, &e);
     }
     kap_free((void *)rows.v);
@@ -251,7 +253,7 @@ void kap_command_end(struct kap_row_name row, int64_t seen_ns, struct kap_str by
 /* Topics that the alert is published to get the end by their publish handler. */
 static void end_alert(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    struct kap_occurrence *other, *o = get_row(ts, r);
+    struct kap_active_alert *other, *o = get_row(ts, r);
     const int64_t seen_ns = get_wall_time(r);
     const struct kap_str by = kap_get_bytes(r, "user");
     KAP_AUTO_FREE char *reason = kap_asprintf("ended by %.*s", KAP_STR_ARG(by.n ? by : KAP_STR("a user")));
@@ -323,7 +325,7 @@ void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation 
 
 static void escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    struct kap_occurrence *o = get_row(ts, r);
+    struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str schedule = kap_get_bytes(r, "schedule");
     const uint64_t round = kap_get_u64(r, "round"), step = kap_get_u64(r, "step");
     struct kap_escalation *e = o && !r->bad ? kap_escalation_find(o, schedule) : NULL;
@@ -351,12 +353,12 @@ void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, st
 /* The destination has the refused notification after all. It catches up with what has happened since. */
 static void replayed(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    struct kap_occurrence *o = get_row(ts, r);
+    struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str handler = kap_get_bytes(r, "handler");
     const uint64_t tag = kap_get_u64(r, "tag");
     const enum kap_level level = (enum kap_level)(kap_get_u64(r, "level") & 3);
-    for (size_t i = 0; o && !r->bad && i < o->nreceipts; i++) {
-        struct kap_alert_receipt *c = &o->receipts[i];
+    for (size_t i = 0; o && !r->bad && i < o->nflog_count; i++) {
+        struct kap_nflog_entry *c = &o->nflog[i];
         if (c->result != KAP_RESULT_REFUSED || c->delivery != tag || !kap_str_eq(kap_sym_str(c->handler), handler))
             continue;
         c->result = KAP_RESULT_SENT;
@@ -392,15 +394,15 @@ void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler
  * in any case. */
 static void arrived_late(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    struct kap_occurrence *o = get_row(ts, r);
+    struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str handler = kap_get_bytes(r, "handler");
     const enum kap_level level = (enum kap_level)(kap_get_u64(r, "level") & 3);
-    for (size_t i = 0; o && !r->bad && i < o->nreceipts; i++) {
-        struct kap_alert_receipt *c = &o->receipts[i];
+    for (size_t i = 0; o && !r->bad && i < o->nflog_count; i++) {
+        struct kap_nflog_entry *c = &o->nflog[i];
         if (c->level == level || !kap_str_eq(kap_sym_str(c->handler), handler))
             continue;
-        kap_alert_receipt_add_levels(c, 1U << level);
-        if (kap_alert_receipt_is_pending(c)) {
+        kap_nflog_add_levels(c, 1U << level);
+        if (kap_nflog_is_pending(c)) {
             kap_effects_changed(ts, effects, o);
             continue;
         }
@@ -429,7 +431,7 @@ struct post {
     int64_t starts_ns, ends_ns;
 };
 
-static struct kap_source *firing_of(const struct kap_occurrence *o, int64_t starts_ns)
+static struct kap_alert_source *firing_of(const struct kap_active_alert *o, int64_t starts_ns)
 {
     for (size_t i = 0; i < o->nsources; i++)
         if (o->sources[i].expires_ns && o->sources[i].time_ns == starts_ns)
@@ -448,26 +450,26 @@ static uint64_t hash_sender(const struct kap_event *ev)
 }
 
 /* A sender that has restarted gives its alerts new starts, and never resolves the former ones. */
-static void drop_replaced(struct kap_topics *ts, struct kap_occurrence *o, uint64_t sender, int64_t starts_ns)
+static void drop_replaced(struct kap_topics *ts, struct kap_active_alert *o, uint64_t sender, int64_t starts_ns)
 {
     for (size_t i = o->nsources; i-- > 0 && sender != UNKNOWN_SENDER;) {
-        struct kap_source *s = &o->sources[i];
+        struct kap_alert_source *s = &o->sources[i];
         if (s->key == sender && s->level != KAP_LEVEL_OK && s->time_ns < starts_ns)
-            kap_source_drop(ts, o, s);
+            kap_alert_source_drop(ts, o, s);
     }
 }
 
 /* `first`: the firing that the event of this post has just opened. */
-static void repeat_firing(struct kap_topics *ts, struct kap_occurrence *o, const struct post *p,
-                          struct kap_source *first, struct kap_effects *effects)
+static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
+                          struct kap_alert_source *first, struct kap_effects *effects)
 {
-    struct kap_source *s = first ? first : firing_of(o, p->starts_ns);
+    struct kap_alert_source *s = first ? first : firing_of(o, p->starts_ns);
     const uint64_t sender = hash_sender(p->ev);
     if (!s)
         drop_replaced(ts, o, sender, p->starts_ns);
     if (!s && o->nsources == KAP_SOURCES_MAX)
-        kap_source_drop(ts, o, o->sources);
-    *(s ? s : kap_source_add(o)) = (struct kap_source){
+        kap_alert_source_drop(ts, o, o->sources);
+    *(s ? s : kap_alert_source_add(o)) = (struct kap_alert_source){
         .rule = o->rule, .key = sender, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(p->ends_ns, 1), .level = o->level
     };
     if (!first && p->ev->time_ns > o->state->time_ns && !kap_row_has_task_source(o)) { /* lists show its newest texts */
@@ -482,15 +484,15 @@ static void repeat_firing(struct kap_topics *ts, struct kap_occurrence *o, const
 
 /* An end applies to the firing with its start. If there is none, its sender does not keep starts, and it applies to all that
  * began before it. True: the row ends. */
-static bool end_firing(struct kap_topics *ts, struct kap_occurrence *o, const struct post *p,
+static bool end_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
                        struct kap_effects *effects)
 {
-    const struct kap_source *own = firing_of(o, p->starts_ns);
+    const struct kap_alert_source *own = firing_of(o, p->starts_ns);
     size_t ending = 0, open = 0;
     for (int pass = 0; pass < 2; pass++) {
         for (size_t i = 0; i < o->nsources; i++) {
-            struct kap_source *s = &o->sources[i];
-            const bool ends = s->level != KAP_LEVEL_OK && !kap_source_is_of_task(s) &&
+            struct kap_alert_source *s = &o->sources[i];
+            const bool ends = s->level != KAP_LEVEL_OK && !kap_alert_source_is_of_task(s) &&
                               (own ? s == own : s->time_ns <= p->ends_ns);
             ending += ends && pass == 0;
             open += s->level != KAP_LEVEL_OK && pass == 0;
@@ -520,26 +522,26 @@ static void raise_posted(struct kap_topics *ts, const struct post *p, enum kap_l
 
 /* A second server that is some seconds behind still reports the episode that has just ended. If it continues to, its next
  * repetition opens the alert. */
-static bool is_behind(struct kap_topics *ts, const struct kap_occurrence *o, const struct post *p)
+static bool is_behind(struct kap_topics *ts, const struct kap_active_alert *o, const struct post *p)
 {
     return o && p->starts_ns && p->starts_ns != o->open_ns && p->starts_ns < o->ended_ns - BEHIND_NS &&
            kap_clock_wall(ts->opts.clock) - o->marks.reached_ns[KAP_LEVEL_OK] < BEHIND_NS;
 }
 
-static bool is_resolved(struct kap_topics *ts, const struct kap_occurrence *o, const struct post *p)
+static bool is_resolved(struct kap_topics *ts, const struct kap_active_alert *o, const struct post *p)
 {
-    const struct kap_source *s = o ? firing_of(o, p->starts_ns) : NULL;
-    return s && kap_source_is_resolved(s, kap_clock_wall(ts->opts.clock));
+    const struct kap_alert_source *s = o ? firing_of(o, p->starts_ns) : NULL;
+    return s && kap_alert_source_is_resolved(s, kap_clock_wall(ts->opts.clock));
 }
 
 /* The note is not for ever: a post that arrives after its `endsAt` looks like an end, although its sender may continue. */
 static void note_resolved(struct kap_topics *ts, const struct post *p, int64_t expires_ns, struct kap_effects *effects)
 {
-    struct kap_occurrence *o = kap_row_find(ts, p->ev->topic, p->ev->id);
-    struct kap_source *s = o ? firing_of(o, p->starts_ns) : NULL;
+    struct kap_active_alert *o = kap_row_find(ts, p->ev->topic, p->ev->id);
+    struct kap_alert_source *s = o ? firing_of(o, p->starts_ns) : NULL;
     if (!o || (s ? s->level != KAP_LEVEL_OK : o->nsources == KAP_SOURCES_MAX))
         return;
-    *(s ? s : kap_source_add(o)) = (struct kap_source){
+    *(s ? s : kap_alert_source_add(o)) = (struct kap_alert_source){
         .rule = o->rule,
         .key = UNKNOWN_SENDER,
         .time_ns = p->starts_ns,
@@ -548,10 +550,10 @@ static void note_resolved(struct kap_topics *ts, const struct post *p, int64_t e
     kap_effects_changed(ts, effects, o);
 }
 
-static void resolve_posted(struct kap_topics *ts, struct kap_occurrence *o, const struct post *p,
+static void resolve_posted(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
                            struct kap_effects *effects)
 {
-    const struct kap_source *own = firing_of(o, p->starts_ns);
+    const struct kap_alert_source *own = firing_of(o, p->starts_ns);
     const bool is_news = p->starts_ns && (own ? own->level != KAP_LEVEL_OK : p->starts_ns == o->open_ns);
     const int64_t expires_ns = own ? own->expires_ns : 0;
     if (o->level != KAP_LEVEL_OK && end_firing(ts, o, p, effects)) {
@@ -569,7 +571,7 @@ static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects
     p.ends_ns = (int64_t)kap_get_le64(r, "number");
     if (r->bad || kap_event_decode(r->in, &p.ev, NULL) != KAP_OK)
         return;
-    struct kap_occurrence *o = kap_row_find(ts, p.ev->topic, p.ev->id);
+    struct kap_active_alert *o = kap_row_find(ts, p.ev->topic, p.ev->id);
     const bool is_open = o && o->level != KAP_LEVEL_OK, ends = p.ev->level == KAP_LEVEL_OK;
     const bool fires = !ends && !is_resolved(ts, o, &p);
     if (fires && is_open) {

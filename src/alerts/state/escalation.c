@@ -2,7 +2,7 @@
  * begins when such a handler first matches, when the level exceeds that of the round, when a hold ends, and when `repeat` has
  * passed. It takes one step at a time: after the distance between two steps, or at once if the step has reached nobody.
  *
- * A contact is due if it was not sent the present level since its turn came. Ends are sent by owed.c. */
+ * A contact is due if it was not sent the present level since its turn came. Ends are sent by due_notifications.c. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
@@ -67,62 +67,62 @@ void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, con
     f->latest_ns = r->wall_ns;
 }
 
-static bool has_failed(struct kap_review *v, const struct kap_alert_receipt *r)
+static bool has_failed(struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
     const struct kap_map *failures = v->o->topic->failures;
     const struct failure *f = failures ? kap_map_get(failures, kap_sym_str(r->handler)) : NULL;
-    if (!f || !kap_alert_receipt_is_pending(r))
+    if (!f || !kap_nflog_is_pending(r))
         return r->result == KAP_RESULT_REFUSED;
     if (v->now_ns - f->first_ns < FAILS_NS)
-        kap_review_again(v, f->first_ns + FAILS_NS);
+        kap_reconcile_again(v, f->first_ns + FAILS_NS);
     return v->now_ns - f->first_ns >= FAILS_NS &&
            (f->latest_ns >= r->queued_ns || v->now_ns - f->latest_ns <= FAILED_NS);
 }
 
 /* --- contacts --- */
 
-static bool applies(struct kap_review *v, struct kap_handler *h)
+static bool applies(struct kap_reconcile *v, struct kap_handler *h)
 {
-    return !h->disabled && kap_owed_is_on(v, h) && kap_owed_matches(v, h, v->o->previous);
+    return !h->disabled && kap_due_is_on(v, h) && kap_due_matches(v, h, v->o->previous);
 }
 
-static bool is_due(const struct kap_review *v, const struct kap_alert_receipt *r, const struct kap_handler *h,
+static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
                    int64_t since_ns)
 {
     if (r->queued_ns < since_ns)
         return true;
     if (r->result == KAP_RESULT_REFUSED)
-        return !kap_owed_is_refused(r, h);
+        return !kap_due_is_refused(r, h);
     return !r->is_open || r->is_unsure || r->level != v->o->level ||
            (h->rules.repeat_ns && v->now_ns - r->queued_ns >= h->rules.repeat_ns);
 }
 
 /* False: the contact has failed, or does not apply. */
-static bool notify_contact(struct kap_review *v, struct kap_handler *h, int64_t since_ns)
+static bool notify_contact(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
 {
     if (!applies(v, h))
         return false;
-    struct kap_alert_receipt *r = kap_owed_receipt(v, h);
+    struct kap_nflog_entry *r = kap_due_nflog_entry(v, h);
     if (is_due(v, r, h, since_ns))
-        kap_owed_send(v, r, h, r->level == v->o->level ? KAP_LEVEL_OK : r->level);
+        kap_due_send(v, r, h, r->level == v->o->level ? KAP_LEVEL_OK : r->level);
     if (h->rules.repeat_ns && r->is_open)
-        kap_review_again(v, r->queued_ns + h->rules.repeat_ns);
+        kap_reconcile_again(v, r->queued_ns + h->rules.repeat_ns);
     return !has_failed(v, r);
 }
 
 /* The same for a step, in which the page of the alert's storm stands for its own. */
-static bool notify_in_step(struct kap_review *v, struct kap_handler *h, int64_t since_ns)
+static bool notify_in_sync(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
 {
-    const struct kap_alert_receipt *page = kap_storm_page(v, h);
+    const struct kap_nflog_entry *page = kap_storm_page(v, h);
     if (!page || !applies(v, h))
         return notify_contact(v, h, since_ns);
-    if (kap_alert_receipt_is_pending(page)) /* its result wakes only its own row */
-        kap_review_again(v, v->now_ns + PENDING_NS);
+    if (kap_nflog_is_pending(page)) /* its result wakes only its own row */
+        kap_reconcile_again(v, v->now_ns + PENDING_NS);
     return !has_failed(v, page);
 }
 
 /* A contact follows after its `after`, or at once when the one before has failed. False: all have failed. */
-static bool notify_person(struct kap_review *v, const struct kap_step_person *p, int64_t start_ns, int64_t since_ns)
+static bool notify_person(struct kap_reconcile *v, const struct kap_step_person *p, int64_t start_ns, int64_t since_ns)
 {
     bool reaches = false, follows = false;
     for (size_t i = 0; i < p->n; i++) {
@@ -130,10 +130,10 @@ static bool notify_person(struct kap_review *v, const struct kap_step_person *p,
         if (kap_storm_applies(v->ts, p->contacts[i].handler))
             at_ns = KAP_MAX(at_ns, since_ns + INCIDENT_NS);
         if (at_ns > v->now_ns) {
-            kap_review_again(v, at_ns);
+            kap_reconcile_again(v, at_ns);
             return true;
         }
-        follows = !notify_in_step(v, p->contacts[i].handler, since_ns);
+        follows = !notify_in_sync(v, p->contacts[i].handler, since_ns);
         reaches |= !follows;
     }
     return reaches;
@@ -141,16 +141,16 @@ static bool notify_person(struct kap_review *v, const struct kap_step_person *p,
 
 /* Those who were notified get the changes of the level, also when it is no longer their turn. Somebody who may have missed
  * the end of the previous occurrence is not woken for that: the end of this one goes there too. */
-static void update_contacts(struct kap_review *v)
+static void update_contacts(struct kap_reconcile *v)
 {
-    for (size_t i = 0; i < v->o->nreceipts; i++) {
-        struct kap_alert_receipt *r = &v->o->receipts[i];
+    for (size_t i = 0; i < v->o->nflog_count; i++) {
+        struct kap_nflog_entry *r = &v->o->nflog[i];
         const bool differs = r->is_open && (r->level != v->o->level || r->is_unsure);
         struct kap_handler *h = differs && kap_is_contact(kap_sym_str(r->handler))
                                     ? kap_topics_contact(v->ts, kap_sym_str(r->handler))
                                     : NULL;
-        if (h && h->destination.address == r->destination.address && !kap_owed_is_refused(r, h) && applies(v, h))
-            kap_owed_send(v, r, h, r->level == v->o->level ? KAP_LEVEL_OK : r->level);
+        if (h && h->destination.address == r->destination.address && !kap_due_is_refused(r, h) && applies(v, h))
+            kap_due_send(v, r, h, r->level == v->o->level ? KAP_LEVEL_OK : r->level);
         kap_handler_unref(h);
     }
 }
@@ -170,7 +170,8 @@ static bool is_passed(const struct kap_escalation *e, const struct kap_steps *st
 
 /* A person whom several steps name is notified once in a round, unless a step is there to do that. The person who begins a
  * shift gets the alert anew; the next one after that person does not. */
-static bool notify_step(struct kap_review *v, const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
+static bool notify_step(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps,
+                        size_t i)
 {
     const struct kap_step_people *step = &steps->v[i];
     int64_t start_ns = start_of(e, steps, i), since_ns = step->repeats ? start_ns : e->round_ns;
@@ -192,7 +193,7 @@ static void take_step(struct kap_escalation *e, int64_t wall_ns)
     e->steps_ms[e->step] = (uint32_t)KAP_MIN(KAP_MAX(wall_ns - e->round_ns, 0) / KAP_MS, (int64_t)UINT32_MAX);
 }
 
-static void take_steps(struct kap_review *v, struct kap_escalation *e, const struct kap_steps *steps)
+static void take_steps(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     bool reaches = false, any_reaches = false;
     for (size_t i = 0; i <= e->step; i++) {
@@ -203,7 +204,7 @@ static void take_steps(struct kap_review *v, struct kap_escalation *e, const str
         const int64_t due_ns = start_of(e, steps, e->step) + steps->v[e->step + 1].after_ns -
                                steps->v[e->step].after_ns;
         if (reaches && due_ns > v->now_ns) {
-            kap_review_again(v, due_ns);
+            kap_reconcile_again(v, due_ns);
             break;
         }
         take_step(e, v->now_ns);
@@ -212,7 +213,8 @@ static void take_steps(struct kap_review *v, struct kap_escalation *e, const str
     e->reached_nobody = !any_reaches;
 }
 
-bool kap_escalation_advance(struct kap_topics *ts, struct kap_occurrence *o, struct kap_escalation *e, int64_t wall_ns)
+bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, struct kap_escalation *e,
+                            int64_t wall_ns)
 {
     const struct kap_steps *steps = kap_escalation_steps(ts, kap_sym_str(e->schedule), wall_ns);
     if (!steps || e->is_paused || (size_t)e->step + 1 >= steps->n)
@@ -243,7 +245,7 @@ static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const s
 }
 
 /* A new shift is sent an acknowledged alert, and so is a person to whom it is handed over. No steps follow. */
-static void review_acknowledged(struct kap_review *v, struct kap_escalation *e, const struct kap_steps *steps)
+static void reconcile_acknowledged(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct acknowledgement a = { .arena = arena };
@@ -251,12 +253,12 @@ static void review_acknowledged(struct kap_review *v, struct kap_escalation *e, 
         for (size_t k = 0; k < steps->v[i].n && e->shifted >> i & 1; k++)
             for (size_t c = 0; c < steps->v[i].v[k].n; c++) {
                 struct kap_handler *h = steps->v[i].v[k].contacts[c].handler;
-                const struct kap_alert_receipt *r = kap_alert_receipt_find(v->o, h->name, h->destination.address);
+                const struct kap_nflog_entry *r = kap_nflog_find(v->o, h->name, h->destination.address);
                 if (r && r->queued_ns >= e->shift_ns ? r->result != KAP_RESULT_REFUSED
                                                      : notify_contact(v, h, e->shift_ns))
                     break;
             }
-    if (!kap_owed_acknowledgement(v->ts, v->o, v->now_ns, copy_acknowledgement, &a) || !a.of.notifies ||
+    if (!kap_due_acknowledgement(v->ts, v->o, v->now_ns, copy_acknowledgement, &a) || !a.of.notifies ||
         a.created_ns == e->handed_ns)
         return;
     e->handed_ns = a.created_ns;
@@ -267,7 +269,7 @@ static void review_acknowledged(struct kap_review *v, struct kap_escalation *e, 
     kap_steps_free(person);
 }
 
-bool kap_escalation_asks_for_elders(const struct kap_occurrence *o, int64_t wall_ns)
+bool kap_escalation_asks_for_elders(const struct kap_active_alert *o, int64_t wall_ns)
 {
     for (size_t i = 0; i < o->nescalations; i++) {
         const struct kap_escalation *e = &o->escalations[i];
@@ -277,11 +279,11 @@ bool kap_escalation_asks_for_elders(const struct kap_occurrence *o, int64_t wall
     return false;
 }
 
-static bool cover(struct kap_review *v, struct kap_escalation *e, const struct kap_occurrence *elder)
+static bool cover(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_active_alert *elder)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct acknowledgement a = { .arena = arena };
-    if (!kap_owed_acknowledgement(v->ts, elder, v->now_ns, copy_acknowledgement, &a) || !a.of.covers_incident ||
+    if (!kap_due_acknowledgement(v->ts, elder, v->now_ns, copy_acknowledgement, &a) || !a.of.covers_incident ||
         a.of.level < v->o->level || v->o->marks.began_ns < a.of.seen_ns)
         return false;
     struct kap_effect *to = kap_effects_add(v->effects, KAP_EFFECT_COVER, kap_row_name_of(v->o));
@@ -292,7 +294,7 @@ static bool cover(struct kap_review *v, struct kap_escalation *e, const struct k
     return true;
 }
 
-static void join(struct kap_review *v, struct kap_escalation *e, const struct kap_occurrence *elder)
+static void join(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_active_alert *elder)
 {
     const struct kap_escalation *theirs = kap_escalation_find(elder, kap_sym_str(e->schedule));
     if (!theirs || theirs->is_paused || elder->level < v->o->level || theirs->round_ns >= e->round_ns ||
@@ -305,14 +307,14 @@ static void join(struct kap_review *v, struct kap_escalation *e, const struct ka
 
 /* The person on call is notified of each alert at once. An alert that joins an incident then follows the steps or the
  * acknowledgement of that. */
-static void follow_incident(struct kap_review *v, struct kap_escalation *e)
+static void follow_incident(struct kap_reconcile *v, struct kap_escalation *e)
 {
     if (e->round != 1 || e->covered_ns)
         return;
     if (v->now_ns - e->round_ns < INCIDENT_NS && v->ts->opts.driver.elders)
-        kap_review_again(v, e->round_ns + INCIDENT_NS);
+        kap_reconcile_again(v, e->round_ns + INCIDENT_NS);
     for (size_t i = 0; i < v->nelders; i++) {
-        const struct kap_occurrence *other, *elder = kap_row_find(v->ts, v->elders[i].topic, v->elders[i].id);
+        const struct kap_active_alert *other, *elder = kap_row_find(v->ts, v->elders[i].topic, v->elders[i].id);
         if (!elder || elder->level == KAP_LEVEL_OK)
             continue;
         if (cover(v, e, elder))
@@ -330,7 +332,7 @@ struct sending { /* what the handlers of the topic with one schedule say */
     int64_t repeat_ns;
 };
 
-static void begin_round(struct kap_review *v, struct kap_escalation *e)
+static void begin_round(struct kap_reconcile *v, struct kap_escalation *e)
 {
     e->round++;
     e->round_ns = v->now_ns;
@@ -356,7 +358,7 @@ static uint16_t hash_of_people(const struct kap_steps *steps, size_t i)
 }
 
 /* Only the steps with other people are notified again, so a handover in a second schedule does not wake the first one. */
-static void note_shift(struct kap_review *v, struct kap_escalation *e, const struct kap_steps *steps)
+static void note_shift(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     unsigned shifted = 0;
     for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++) {
@@ -369,34 +371,34 @@ static void note_shift(struct kap_review *v, struct kap_escalation *e, const str
         e->shifted = (uint16_t)shifted;
     }
     e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
-    kap_review_again(v, steps->until_ns);
+    kap_reconcile_again(v, steps->until_ns);
 }
 
 /* True: people are notified now. */
-static bool escalate(struct kap_review *v, struct kap_escalation *e, const struct sending *s)
+static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const struct sending *s)
 {
-    const unsigned holds = kap_review_holds(v) & (s->ignores_silences ? ~(unsigned)KAP_HELD_SILENCE : ~0U);
+    const unsigned holds = kap_reconcile_holds(v) & (s->ignores_silences ? ~(unsigned)KAP_MUTED_SILENCE : ~0U);
     const struct kap_steps *steps = kap_escalation_steps(v->ts, kap_sym_str(e->schedule), v->now_ns);
     const bool is_wanted = s->matches && !kap_rule_is_stopped(v->ts, v->o->rule);
     if (steps)
         note_shift(v, e, steps);
-    e->acknowledged_ns = !(holds & KAP_HELD_ACKNOWLEDGED) ? 0 : e->acknowledged_ns ? e->acknowledged_ns : v->now_ns;
+    e->acknowledged_ns = !(holds & KAP_MUTED_ACKNOWLEDGED) ? 0 : e->acknowledged_ns ? e->acknowledged_ns : v->now_ns;
     e->is_paused |= holds || !s->is_on;
     e->reached_nobody = !steps && is_wanted && !holds && s->is_on;
-    if (steps && is_wanted && s->is_on && holds == KAP_HELD_ACKNOWLEDGED)
-        review_acknowledged(v, e, steps);
+    if (steps && is_wanted && s->is_on && holds == KAP_MUTED_ACKNOWLEDGED)
+        reconcile_acknowledged(v, e, steps);
     if (!steps || !is_wanted || holds || !s->is_on)
         return false;
     if (e->is_paused || v->o->level > e->level || next_round_ns(e, steps, s) <= v->now_ns)
         begin_round(v, e);
     follow_incident(v, e);
     if (e->covered_ns && v->now_ns - e->covered_ns < COVERING_NS && e->round == 1) {
-        kap_review_again(v, e->covered_ns + COVERING_NS);
+        kap_reconcile_again(v, e->covered_ns + COVERING_NS);
         return false;
     }
     e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
     take_steps(v, e, steps);
-    kap_review_again(v, next_round_ns(e, steps, s));
+    kap_reconcile_again(v, next_round_ns(e, steps, s));
     return true;
 }
 
@@ -406,7 +408,7 @@ static struct kap_str schedule_of(const struct kap_handler *h)
 }
 
 /* False: an earlier handler than the one at `first` has this schedule. */
-static bool read_handlers(struct kap_review *v, size_t first, struct kap_str schedule, struct sending *ret)
+static bool read_handlers(struct kap_reconcile *v, size_t first, struct kap_str schedule, struct sending *ret)
 {
     struct kap_handler *h;
     *ret = (struct sending){ 0 };
@@ -415,7 +417,7 @@ static bool read_handlers(struct kap_review *v, size_t first, struct kap_str sch
             continue;
         if (i < first)
             return false;
-        const bool is_on = kap_owed_is_on(v, h), matches = kap_owed_matches(v, h, v->o->previous);
+        const bool is_on = kap_due_is_on(v, h), matches = kap_due_matches(v, h, v->o->previous);
         if ((matches && is_on) || !ret->matches)
             *ret = (struct sending){ matches, is_on || !matches, h->rules.ignores_silences, h->rules.repeat_ns };
     }
@@ -431,9 +433,9 @@ static bool has_handler(const struct kap_topic *t, const struct kap_sym *schedul
     return false;
 }
 
-void kap_escalation_review(struct kap_review *v)
+void kap_escalation_reconcile(struct kap_reconcile *v)
 {
-    struct kap_occurrence *o = v->o;
+    struct kap_active_alert *o = v->o;
     const struct kap_handler *h;
     bool notifies = false;
     if (o->level == KAP_LEVEL_OK || !v->ts->schedules.steps)
@@ -443,7 +445,7 @@ void kap_escalation_review(struct kap_review *v)
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
         const struct kap_str schedule = schedule_of(h);
         struct sending s;
-        if (schedule.n == 0 || kap_review_latest(v)->no_external || !read_handlers(v, i, schedule, &s))
+        if (schedule.n == 0 || kap_reconcile_latest(v)->no_external || !read_handlers(v, i, schedule, &s))
             continue;
         struct kap_escalation *e = kap_escalation_find(o, schedule);
         if (!e && s.matches)
@@ -457,14 +459,13 @@ void kap_escalation_review(struct kap_review *v)
 /* --- rows of release 0.2.0 --- */
 
 /* When the first contact of the step was notified that no earlier step names; 0: none was. */
-static int64_t converted_start(struct kap_review *v, const struct kap_step_people *step)
+static int64_t converted_start(struct kap_reconcile *v, const struct kap_step_people *step)
 {
     int64_t start_ns = 0;
     for (size_t k = 0; k < step->n; k++)
         for (size_t c = 0; c < step->v[k].n; c++) {
             const struct kap_handler *h = step->v[k].contacts[c].handler;
-            const struct kap_alert_receipt *r = kap_alert_receipt_find(v->o, h->name, 0) ? kap_owed_receipt(v, h)
-                                                                                         : NULL;
+            const struct kap_nflog_entry *r = kap_nflog_find(v->o, h->name, 0) ? kap_due_nflog_entry(v, h) : NULL;
             if (r && (!start_ns || r->queued_ns < start_ns))
                 start_ns = r->queued_ns;
         }
@@ -472,7 +473,7 @@ static int64_t converted_start(struct kap_review *v, const struct kap_step_peopl
 }
 
 /* That release has stored what each contact was sent. The escalation continues at the last step that this shows. */
-void kap_escalation_convert(struct kap_review *v)
+void kap_escalation_convert(struct kap_reconcile *v)
 {
     const struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(v->o->topic, i)) && v->o->level != KAP_LEVEL_OK; i++) {

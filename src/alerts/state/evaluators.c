@@ -7,37 +7,38 @@
 
 #include <assert.h>
 
-bool kap_source_is_of_task(const struct kap_source *s)
+bool kap_alert_source_is_of_task(const struct kap_alert_source *s)
 {
     return !s->expires_ns && s->key;
 }
 
-bool kap_row_has_task_source(const struct kap_occurrence *o)
+bool kap_row_has_task_source(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nsources; i++)
-        if (kap_source_is_of_task(&o->sources[i]))
+        if (kap_alert_source_is_of_task(&o->sources[i]))
             return true;
     return false;
 }
 
 /* A published row gets only the end of the last evaluator. */
-void kap_evaluators_drop_stale(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev,
+void kap_evaluators_drop_stale(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                                int64_t wall_ns)
 {
     for (size_t i = o->nsources; i-- > 0;) {
-        struct kap_source *s = &o->sources[i];
-        if (s->level == KAP_LEVEL_OK ? !kap_source_is_resolved(s, wall_ns) : ev->published && ev->level == KAP_LEVEL_OK)
-            kap_source_drop(ts, o, s);
+        struct kap_alert_source *s = &o->sources[i];
+        if (s->level == KAP_LEVEL_OK ? !kap_alert_source_is_resolved(s, wall_ns)
+                                     : ev->published && ev->level == KAP_LEVEL_OK)
+            kap_alert_source_drop(ts, o, s);
     }
 }
 
 /* The event of a posted firing is not kept, but the end that the state has now has the same labels. */
-static struct kap_event *rebuild_event(struct kap_topics *ts, const struct kap_occurrence *o,
-                                       const struct kap_source *s)
+static struct kap_event *rebuild_event(struct kap_topics *ts, const struct kap_active_alert *o,
+                                       const struct kap_alert_source *s)
 {
     struct kap_event *ev = kap_row_event(o, kap_state_event(ts, o->topic, o->state));
     struct kap_alert_rule rule = { .task = ev->name, .node = KAP_STR(KAP_POSTED_RUN), .run = KAP_STR(KAP_POSTED_RUN) };
-    ev->from_labels = kap_source_is_of_task(s);
+    ev->from_labels = kap_alert_source_is_of_task(s);
     if (ev->from_labels)
         rule = kap_rule_read(s->rule);
     ev->task = rule.task;
@@ -51,18 +52,18 @@ static struct kap_event *rebuild_event(struct kap_topics *ts, const struct kap_o
     return ev;
 }
 
-void kap_evaluators_show_remaining(struct kap_topics *ts, struct kap_occurrence *o, int64_t now_ns)
+void kap_evaluators_show_remaining(struct kap_topics *ts, struct kap_active_alert *o, int64_t now_ns)
 {
-    struct kap_source *s = NULL;
+    struct kap_alert_source *s = NULL;
     for (size_t i = 0; i < o->nsources; i++)
-        if (o->sources[i].level == o->level && (!s || kap_source_is_of_task(&o->sources[i])))
+        if (o->sources[i].level == o->level && (!s || kap_alert_source_is_of_task(&o->sources[i])))
             s = &o->sources[i];
     assert(s && o->level != KAP_LEVEL_OK);
-    struct kap_event *ev = s->event ? kap_source_event(ts, o, s) : rebuild_event(ts, o, s);
-    kap_source_forget_event(s);
-    s->is_latest = kap_source_is_of_task(s);
+    struct kap_event *ev = s->event ? kap_alert_source_event(ts, o, s) : rebuild_event(ts, o, s);
+    kap_alert_source_forget_event(s);
+    s->is_latest = kap_alert_source_is_of_task(s);
     (void)kap_state_replace(ts, o->topic, o->state, ev, o->state->sent, now_ns);
-    kap_row_set_rule(ts, o, kap_table_rule_of(o->topic, ev));
+    kap_row_set_rule(ts, o, kap_alert_table_rule_of(o->topic, ev));
     kap_inhibitions_index_row(ts, o, ev);
     kap_event_unref(ev);
 }
@@ -74,10 +75,10 @@ static bool has_name(struct kap_str id, struct kap_str name)
     return kap_str_has_prefix(id, name) && (id.n == name.n || id.p[name.n] == '{');
 }
 
-static bool has_source_of(const struct kap_occurrence *o, struct kap_str task)
+static bool has_source_of(const struct kap_active_alert *o, struct kap_str task)
 {
     for (size_t i = 0; i < o->nsources; i++)
-        if (kap_source_is_of_task(&o->sources[i]) && kap_str_eq(kap_rule_read(o->sources[i].rule).task, task))
+        if (kap_alert_source_is_of_task(&o->sources[i]) && kap_str_eq(kap_rule_read(o->sources[i].rule).task, task))
             return true;
     return false;
 }
@@ -91,7 +92,7 @@ void kap_topics_visit_open_alerts(struct kap_topics *ts, struct kap_str task, st
                                   void (*fn)(void *ctx, const struct kap_event *ev, bool is_own), void *ctx)
 {
     KAP_AUTO_FREE struct open_alert *v = NULL;
-    const struct kap_occurrence *o;
+    const struct kap_active_alert *o;
     size_t n = 0, cap = 0;
     kap_lock(&ts->lock);
     for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));) {

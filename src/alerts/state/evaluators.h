@@ -5,8 +5,8 @@
 
 #include "alerts/state/event.h"
 
-struct kap_occurrence;
-struct kap_source;
+struct kap_active_alert;
+struct kap_alert_source;
 struct kap_topics;
 
 /* Calls fn without the lock for each open alert with labels and this name. `is_own`: the task is one of its sources. Any thread. */
@@ -15,12 +15,12 @@ void kap_topics_visit_open_alerts(struct kap_topics *ts, struct kap_str task, st
 
 /* --- with the lock of the topics held --- */
 
-bool kap_source_is_of_task(const struct kap_source *s);
-bool kap_row_has_task_source(const struct kap_occurrence *o);
+bool kap_alert_source_is_of_task(const struct kap_alert_source *s);
+bool kap_row_has_task_source(const struct kap_active_alert *o);
 /* Before the sources get an event with labels: drops those that no event of their own will end. */
-void kap_evaluators_drop_stale(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev,
+void kap_evaluators_drop_stale(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                                int64_t wall_ns);
 /* After an end that has left the row open: its state becomes that of another evaluator. o->state may move. */
-void kap_evaluators_show_remaining(struct kap_topics *ts, struct kap_occurrence *o, int64_t now_ns);
+void kap_evaluators_show_remaining(struct kap_topics *ts, struct kap_active_alert *o, int64_t now_ns);
 
 #endif

@@ -1,7 +1,7 @@
 /* Alert events. An event is serialised once, and the topic's state, the outbox and the log share the bytes. Default
- * details are rendered on demand (details.c), and the states of inactive event IDs are compressed (quiet.c). An
+ * details are rendered on demand (details.c), and the states of inactive event IDs are compressed (compaction.c). An
  * event passes through four threads, which costs cache misses. So its names are interned, ended events are reused
- * (event_pool.h), and the next event is prefetched (base/expect.h). */
+ * (event_pool.h), and the next event is prefetched (base/prefetch.h). */
 #include "alerts/state/event.h"
 #include "base/data/binary.h"
 #include "alerts/state/details.h"
@@ -426,7 +426,7 @@ static bool is_or_unknown(struct kap_str text, struct kap_str expected)
     return text.n == 0 || kap_str_eq(text, expected);
 }
 
-bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_of *who)
+bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_lookup *who)
 {
     enum { TASK = 1, GROUP = 8, TEXTS };
     struct kap_str texts[TEXTS];

@@ -28,7 +28,7 @@ struct kap_event_state {
 };
 
 /* What an alert node looks up when a group receives the first message of an event ID. */
-struct kap_alert_of {
+struct kap_alert_lookup {
     struct kap_str anonymous, named; /* its topics; "": none */
     struct kap_str task, run, group, id;
     const struct kap_sym *rule; /* alerts/state/rule.h */
@@ -38,7 +38,7 @@ struct kap_event {
     _Atomic uint32_t refs;
     struct kap_event *next;   /* in a list that passes events to another thread */
     uint64_t source[2];       /* see kap_event_source(); zero: not computed yet */
-    uint64_t key[2];          /* in src/protocol/delivery, set by the thread that runs it; zero before */
+    uint64_t key[2];          /* in src/protocol/replicated_log, set by the thread that runs it; zero before */
     struct kap_event *origin; /* of a published event: the event that its strings are borrowed from; else NULL */
     struct kap_str topic;
     /* identity */
@@ -50,7 +50,7 @@ struct kap_event {
      * 0: no node has raised it. */
     uint64_t sequence;
     const struct kap_sym *rule; /* of its alert node (alerts/state/rule.h); NULL: not known. Not in the binary form */
-    /* See struct kap_delivery_event for these four. They are not in the binary form. */
+    /* See struct kap_replog_event for these four. They are not in the binary form. */
     int64_t batch_ns, after_ns;
     uint16_t replica;
     bool is_of_entry;
@@ -117,7 +117,7 @@ static inline bool kap_topic_is_anonymous(struct kap_str topic)
 struct kap_event *kap_event_new(void); /* with one reference and an arena, all else zero */
 struct kap_event *kap_event_ref(struct kap_event *ev);
 void kap_event_unref(struct kap_event *ev); /* NULL is fine */
-/* Prefetches an event that will be read soon: see base/expect.h. */
+/* Prefetches an event that will be read soon: see base/prefetch.h. */
 void kap_event_expect(const struct kap_event *ev);
 /* Freed events are kept for reuse. Releases the memory of those that were not reused since the last call. */
 void kap_events_trim(void);
@@ -151,6 +151,6 @@ bool kap_event_packed_run(struct kap_str data, struct kap_str *ret);
 uint64_t kap_event_packed_sequence(struct kap_str data);                           /* 0: it cannot be read */
 void kap_event_packed_set_previous(char *data, size_t n, enum kap_level previous); /* Damaged data is not changed. */
 /* Whether it was raised by an alert node of that task, for that group. */
-bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_of *who);
+bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_lookup *who);
 
 #endif

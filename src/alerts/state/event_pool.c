@@ -1,6 +1,6 @@
 #include "alerts/state/event_pool.h"
 
-#include "base/expect.h"
+#include "base/prefetch.h"
 #include "base/lock.h"
 #include "base/mem.h"
 
@@ -93,13 +93,13 @@ static void give_pack(struct pack p)
 void kap_event_expect(const struct kap_event *ev)
 {
     for (size_t i = 0; i < USUAL_BYTES; i += LINE_BYTES)
-        kap_expect((const char *)ev + i);
+        kap_prefetch((const char *)ev + i);
 }
 
 static void expect_change(const struct kap_event *ev)
 {
     for (size_t i = 0; i < USUAL_BYTES; i += LINE_BYTES)
-        kap_expect_change((const char *)ev + i);
+        kap_prefetch_for_write((const char *)ev + i);
 }
 
 struct kap_arena *event_pool_take(void)

@@ -28,7 +28,7 @@ struct flush {
     enum kap_level level, previous;
 };
 
-static bool may_know_problem(const struct kap_alert_receipt *r)
+static bool may_know_problem(const struct kap_nflog_entry *r)
 {
     return r->is_open || r->is_unsure;
 }
@@ -47,7 +47,7 @@ static bool may_have_news(const struct kap_due_group *g)
 {
     bool has_news = false;
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
-        if (!g->h && kap_alert_receipt_is_pending(m->r))
+        if (!g->h && kap_nflog_is_pending(m->r))
             return false;
         has_news |= kap_group_member_has_news(m);
     }
@@ -56,32 +56,32 @@ static bool may_have_news(const struct kap_due_group *g)
 
 /* --- the part of each member --- */
 
-static bool is_held(const struct flush *f, struct kap_review *v)
+static bool is_held(const struct flush *f, struct kap_reconcile *v)
 {
-    return !f->is_on || kap_owed_is_held(f->g->h, kap_review_holds(v));
+    return !f->is_on || kap_due_is_held(f->g->h, kap_reconcile_holds(v));
 }
 
-static bool has_moved(const struct flush *f, struct kap_review *v)
+static bool has_moved(const struct flush *f, struct kap_reconcile *v)
 {
-    if (!f->is_pinned || v->o->nreceipts == 1)
+    if (!f->is_pinned || v->o->nflog_count == 1)
         return false;
-    const uint64_t address = kap_group_find_address(f->g->h, kap_review_shown(v));
-    return address != f->g->key.address && kap_alert_receipt_find(v->o, f->g->key.handler, address);
+    const uint64_t address = kap_group_find_address(f->g->h, kap_reconcile_shown(v));
+    return address != f->g->key.address && kap_nflog_find(v->o, f->g->key.handler, address);
 }
 
-static enum part find_open_part(const struct flush *f, struct kap_review *v)
+static enum part find_open_part(const struct flush *f, struct kap_reconcile *v)
 {
     struct kap_handler *h = f->g->h;
     if (!h || h->disabled || is_held(f, v) || kap_rule_is_stopped(v->ts, v->o->rule) ||
-        kap_review_shown(v)->no_external)
+        kap_reconcile_shown(v)->no_external)
         return HELD;
-    return kap_owed_matches(v, h, KAP_LEVEL_OK) && !has_moved(f, v) ? FIRING : HELD;
+    return kap_due_matches(v, h, KAP_LEVEL_OK) && !has_moved(f, v) ? FIRING : HELD;
 }
 
-static enum part find_ended_part(const struct flush *f, struct kap_review *v, const struct kap_alert_receipt *r)
+static enum part find_ended_part(const struct flush *f, struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
     struct kap_handler *h = f->g->h;
-    if (h && (h->disabled || (h->rules.end != KAP_END_ALWAYS && !kap_owed_matches(v, h, v->o->previous))))
+    if (h && (h->disabled || (h->rules.end != KAP_END_ALWAYS && !kap_due_matches(v, h, v->o->previous))))
         return SKIPPED;
     if (f->is_pinned || !h)
         return may_know_problem(r) ? ENDED : SKIPPED;
@@ -93,10 +93,10 @@ static enum part find_ended_part(const struct flush *f, struct kap_review *v, co
 static void assign_part(struct flush *f, size_t i)
 {
     const struct kap_group_member *m = &f->g->members[i];
-    struct kap_review v = { .ts = f->g->ts, .o = m->o, .now_ns = f->g->now_ns };
+    struct kap_reconcile v = { .ts = f->g->ts, .o = m->o, .now_ns = f->g->now_ns };
     const enum part part = m->o->level != KAP_LEVEL_OK ? find_open_part(f, &v) : find_ended_part(f, &v, m->r);
     const enum kap_level level = m->o->level, sent = m->r->level;
-    kap_review_done(&v);
+    kap_reconcile_done(&v);
     f->parts[i] = part;
     f->counts[part]++;
     f->has_news |= (part == FIRING || part == ENDED) && kap_group_member_has_news(m);
@@ -119,7 +119,7 @@ static bool needs_message(const struct flush *f, bool repeats)
 
 /* --- the message --- */
 
-static struct kap_event *read_event(struct kap_topics *ts, const struct kap_occurrence *o)
+static struct kap_event *read_event(struct kap_topics *ts, const struct kap_active_alert *o)
 {
     struct kap_event *ev = kap_row_event(o, kap_row_shown_bytes(ts, o));
     ev->level = o->level;
@@ -190,7 +190,7 @@ static void send_message(const struct flush *f)
     if (g->h)
         kap_buf_add(&handler, g->h->id);
     else
-        kap_table_note_former(g->ts, listed[0].r, &handler);
+        kap_alert_table_note_former(g->ts, listed[0].r, &handler);
     struct kap_effect *e = kap_effects_add(g->effects, KAP_EFFECT_NOTIFY, (struct kap_row_name){ ev->topic, ev->id });
     e->ev = ev;
     e->handler = kap_arena_str(g->effects->arena, kap_buf_str(&handler));

@@ -76,7 +76,7 @@ static struct kap_handler *find_grouping_handler(const struct kap_topic *t, cons
     return h && kap_handler_has_groups(h) ? h : NULL;
 }
 
-bool kap_groups_own_receipt(const struct kap_occurrence *o, const struct kap_alert_receipt *r)
+bool kap_groups_own_nflog_entry(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
 {
     if (r->destination.options)
         return kap_destination_has_groups(r->destination.options);
@@ -173,10 +173,10 @@ static void index_member(struct kap_topics *ts, const struct kap_group_member *m
 
 /* --- rows --- */
 
-static bool has_receipt(const struct kap_occurrence *o, const struct kap_handler *h)
+static bool has_receipt(const struct kap_active_alert *o, const struct kap_handler *h)
 {
-    for (size_t i = 0; i < o->nreceipts; i++)
-        if (o->receipts[i].handler == h->name && kap_groups_own_receipt(o, &o->receipts[i]))
+    for (size_t i = 0; i < o->nflog_count; i++)
+        if (o->nflog[i].handler == h->name && kap_groups_own_nflog_entry(o, &o->nflog[i]))
             return true;
     return false;
 }
@@ -185,17 +185,17 @@ void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h)
 {
     if (!e->o)
         return;
-    for (size_t i = 0; i < e->o->nreceipts && e->has_changed; i++)
-        e->o->receipts[i].is_behind |= e->o->receipts[i].handler == h->name;
-    e->needs_review = e->needs_review || e->has_changed || (e->o->level != KAP_LEVEL_OK && !has_receipt(e->o, h));
+    for (size_t i = 0; i < e->o->nflog_count && e->has_changed; i++)
+        e->o->nflog[i].is_behind |= e->o->nflog[i].handler == h->name;
+    e->needs_reconcile = e->needs_reconcile || e->has_changed || (e->o->level != KAP_LEVEL_OK && !has_receipt(e->o, h));
 }
 
 /* Each side may have closed the incident while the other one had an open alert in it. */
-void kap_groups_note_merge(struct kap_topics *ts, struct kap_occurrence *o)
+void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o)
 {
-    for (size_t i = 0; o && i < o->nreceipts; i++) {
-        struct kap_alert_receipt *r = &o->receipts[i];
-        if (!r->queued_ns || !kap_groups_own_receipt(o, r))
+    for (size_t i = 0; o && i < o->nflog_count; i++) {
+        struct kap_nflog_entry *r = &o->nflog[i];
+        if (!r->queued_ns || !kap_groups_own_nflog_entry(o, r))
             continue;
         r->is_unsure |= r->destination.options != NULL;
         r->is_behind |= r->level != o->level;
@@ -204,69 +204,69 @@ void kap_groups_note_merge(struct kap_topics *ts, struct kap_occurrence *o)
 }
 
 /* Removes the receipts of other groups that are not pinned. Returns the level that the new receipt inherits. */
-static enum kap_level leave_other_groups(struct kap_occurrence *o, const struct kap_handler *h, uint64_t address)
+static enum kap_level leave_other_groups(struct kap_active_alert *o, const struct kap_handler *h, uint64_t address)
 {
     enum kap_level sent = KAP_LEVEL_OK;
-    for (size_t i = o->nreceipts; i-- > 0;) {
-        struct kap_alert_receipt *r = &o->receipts[i];
+    for (size_t i = o->nflog_count; i-- > 0;) {
+        struct kap_nflog_entry *r = &o->nflog[i];
         if (r->handler != h->name || r->destination.options || r->destination.address == address)
             continue;
         if (r->is_open && !h->destination.options)
             sent = r->level;
-        kap_alert_receipt_remove(o, r);
+        kap_nflog_remove(o, r);
     }
     return sent;
 }
 
 /* An end belongs to the group of the row's previous level. */
-static struct kap_event borrow_event(struct kap_review *v)
+static struct kap_event borrow_event(struct kap_reconcile *v)
 {
-    struct kap_event ev = kap_event_borrow(kap_review_shown(v));
+    struct kap_event ev = kap_event_borrow(kap_reconcile_shown(v));
     ev.previous = v->o->previous;
     return ev;
 }
 
 /* A renamed handler continues with the receipt of its former name. The incident of a pinned one ends as at any former destination. */
-static void adopt_receipt(struct kap_review *v, const struct kap_handler *h)
+static void adopt_receipt(struct kap_reconcile *v, const struct kap_handler *h)
 {
-    for (size_t i = 0; i < v->o->nreceipts && !h->destination.options; i++) {
-        struct kap_alert_receipt *old = &v->o->receipts[i];
+    for (size_t i = 0; i < v->o->nflog_count && !h->destination.options; i++) {
+        struct kap_nflog_entry *old = &v->o->nflog[i];
         if (old->destination.options || kap_topic_handler(v->o->topic, old->handler))
             continue;
         const struct kap_event ev = borrow_event(v);
         if (hash_group(h, kap_sym_str(old->handler), &ev) != old->destination.address)
             continue;
         const uint64_t address = kap_group_find_address(h, &ev);
-        struct kap_alert_receipt *own = kap_alert_receipt_find(v->o, h->name, address);
+        struct kap_nflog_entry *own = kap_nflog_find(v->o, h->name, address);
         old->handler = h->name;
         old->destination.address = address;
-        if (kap_alert_receipt_is_pending(old)) { /* Its result comes under the former name. */
+        if (kap_nflog_is_pending(old)) { /* Its result comes under the former name. */
             old->result = KAP_RESULT_NONE;
             old->is_unsure = true;
         }
         if (own)
-            kap_alert_receipt_remove(v->o, own->queued_ns ? old : own);
+            kap_nflog_remove(v->o, own->queued_ns ? old : own);
         return;
     }
 }
 
-static void join_group(struct kap_review *v, struct kap_handler *h)
+static void join_group(struct kap_reconcile *v, struct kap_handler *h)
 {
-    struct kap_occurrence *o = v->o;
+    struct kap_active_alert *o = v->o;
     const bool is_open = o->level != KAP_LEVEL_OK;
-    const bool matches = is_open && !h->disabled && !kap_review_shown(v)->no_external &&
-                         kap_owed_matches(v, h, KAP_LEVEL_OK);
+    const bool matches = is_open && !h->disabled && !kap_reconcile_shown(v)->no_external &&
+                         kap_due_matches(v, h, KAP_LEVEL_OK);
     adopt_receipt(v, h);
     if (!matches && !has_receipt(o, h))
         return;
     const struct kap_event ev = borrow_event(v);
     const struct kap_destination to = { kap_group_find_address(h, &ev), h->destination.options };
     const enum kap_level sent = leave_other_groups(o, h, to.address);
-    struct kap_alert_receipt *r = kap_alert_receipt_find(o, h->name, to.address);
+    struct kap_nflog_entry *r = kap_nflog_find(o, h->name, to.address);
     if (r) {
         r->destination = to;
     } else if (matches || sent != KAP_LEVEL_OK) {
-        r = kap_alert_receipt_add(o, h->name, to);
+        r = kap_nflog_add(o, h->name, to);
         r->level = sent;
         r->is_open = r->is_unsure = sent != KAP_LEVEL_OK; /* It is owed the end, even before the next message. */
     }
@@ -276,9 +276,9 @@ static void join_group(struct kap_review *v, struct kap_handler *h)
  * of other alerts open, so a pinned destination gets this row's end in any case. */
 static void compare_receipt(const struct kap_group_member *m, const struct kap_handler *h)
 {
-    struct kap_alert_receipt *r = m->r;
+    struct kap_nflog_entry *r = m->r;
     if (r->result == KAP_RESULT_REFUSED) {
-        if (!r->is_behind && kap_owed_is_refused(r, r->is_former ? NULL : h))
+        if (!r->is_behind && kap_due_is_refused(r, r->is_former ? NULL : h))
             return;
         r->result = KAP_RESULT_NONE;
         r->is_unsure |= r->destination.options != NULL;
@@ -286,16 +286,16 @@ static void compare_receipt(const struct kap_group_member *m, const struct kap_h
     r->is_behind = m->o->level != KAP_LEVEL_OK ? r->level != m->o->level : r->is_behind || r->is_open;
 }
 
-void kap_groups_review_row(struct kap_review *v)
+void kap_groups_reconcile_row(struct kap_reconcile *v)
 {
-    struct kap_occurrence *o = v->o;
+    struct kap_active_alert *o = v->o;
     struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
         if (kap_handler_has_groups(h))
             join_group(v, h);
-    for (size_t i = 0; i < o->nreceipts; i++) {
-        const struct kap_group_member m = { o, &o->receipts[i] };
-        if (!kap_groups_own_receipt(o, m.r))
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        const struct kap_group_member m = { o, &o->nflog[i] };
+        if (!kap_groups_own_nflog_entry(o, m.r))
             continue;
         h = find_grouping_handler(o->topic, m.r->handler);
         compare_receipt(&m, h);
@@ -315,9 +315,9 @@ static void collect_members(struct group *g, struct kap_due_group *ret)
     ret->n = 0;
     for (size_t at = 0; kap_map_next(g->ids, &at, &id, NULL);) {
         const struct kap_state *st = t ? kap_state_find(t, id) : NULL;
-        struct kap_group_member m = { .o = st ? st->occurrence : NULL };
-        m.r = m.o ? kap_alert_receipt_find(m.o, g->key.handler, g->key.address) : NULL;
-        if (!m.r || !is_member(&m) || !kap_groups_own_receipt(m.o, m.r)) {
+        struct kap_group_member m = { .o = st ? st->active_alert : NULL };
+        m.r = m.o ? kap_nflog_find(m.o, g->key.handler, g->key.address) : NULL;
+        if (!m.r || !is_member(&m) || !kap_groups_own_nflog_entry(m.o, m.r)) {
             (void)kap_map_del(g->ids, id);
             continue;
         }
@@ -342,14 +342,14 @@ static int64_t compute_due_time(const struct group *g, const struct kap_due_grou
         if (!m->r->is_unsure) /* That message may have been lost. */
             sent_ns = KAP_MAX(sent_ns, m->r->queued_ns);
         if (kap_group_member_has_news(m))
-            news_ns = KAP_MIN(news_ns, kap_alert_marks_latest(&m->o->marks));
+            news_ns = KAP_MIN(news_ns, kap_alert_timestamps_latest(&m->o->marks));
     }
     if (sent_ns && due->h && due->h->rules.repeat_ns && news_ns - sent_ns > due->h->rules.repeat_ns)
         news_ns = sent_ns + due->h->rules.repeat_ns;
     return sent_ns ? find_tick(sent_ns + g->interval_ns, g->interval_ns, news_ns) : began_ns + g->wait_ns;
 }
 
-size_t kap_groups_review_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects)
+size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects)
 {
     struct group *g = kap_heap_peek(&ts->table.group_timers);
     assert(g && g->due_ns <= now_ns);

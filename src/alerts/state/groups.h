@@ -14,21 +14,21 @@ struct kap_group_key {
 };
 
 struct kap_group_member {
-    struct kap_occurrence *o;
-    struct kap_alert_receipt *r;
+    struct kap_active_alert *o;
+    struct kap_nflog_entry *r;
 };
 
 /* groups.c */
 void kap_groups_init(struct kap_topics *ts);
 void kap_groups_forget_all(struct kap_topics *ts);
-bool kap_groups_own_receipt(const struct kap_occurrence *o, const struct kap_alert_receipt *r);
+bool kap_groups_own_nflog_entry(const struct kap_active_alert *o, const struct kap_nflog_entry *r);
 void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h);
 /* The other side of a partition has sent notifications of the row, which may be NULL. */
-void kap_groups_note_merge(struct kap_topics *ts, struct kap_occurrence *o);
-void kap_groups_review_row(struct kap_review *v);
+void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o);
+void kap_groups_reconcile_row(struct kap_reconcile *v);
 int64_t kap_groups_get_deadline(const struct kap_topics *ts); /* wall clock; INT64_MAX: there is no group */
 /* Looks at the first group, which is due. All rows that are due must have been reviewed. Returns the number of its members. */
-size_t kap_groups_review_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects);
+size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects);
 /* Appends that the alert waits for its group. */
 void kap_groups_explain_wait(const struct kap_handler *h, const struct kap_event *ev, struct kap_buf *out);
 const struct kap_tags *kap_group_select_labels(const struct kap_handler *h, const struct kap_event *ev); /* owned */

@@ -17,7 +17,7 @@ enum role { NONE, SOURCE, TARGET, BOTH, ROLES };
 
 struct entry {
     LIST_ENTRY(entry) link;
-    struct kap_occurrence *row;
+    struct kap_active_alert *row;
     struct bucket *bucket;
     uint64_t alert; /* equal for the rows of one alert in several topics */
     enum role role;
@@ -50,7 +50,7 @@ static uint64_t hash_equal_labels(const struct kap_inhibition *in, const struct 
 
 static uint64_t hash_alert(const struct kap_event *ev)
 {
-    return kap_source_key(ev->task, ev->id);
+    return kap_alert_source_key(ev->task, ev->id);
 }
 
 /* --- the index --- */
@@ -72,7 +72,7 @@ static void wake_targets(struct kap_topics *ts, const struct bucket *b, enum rol
             wake_entry(ts, e);
 }
 
-static void remove_row(struct kap_topics *ts, struct index *x, const struct kap_occurrence *o)
+static void remove_row(struct kap_topics *ts, struct index *x, const struct kap_active_alert *o)
 {
     const uint64_t address = (uintptr_t)o;
     KAP_AUTO_FREE struct entry *e = kap_map_del(x->entries, as_key(&address));
@@ -86,10 +86,10 @@ static void remove_row(struct kap_topics *ts, struct index *x, const struct kap_
 }
 
 /* The alerts of a task that does not run stay open, and inhibit nothing. */
-static bool can_inhibit(const struct kap_topics *ts, const struct kap_occurrence *o)
+static bool can_inhibit(const struct kap_topics *ts, const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nsources && o->level != KAP_LEVEL_OK; i++) {
-        const struct kap_source *s = &o->sources[i];
+        const struct kap_alert_source *s = &o->sources[i];
         if (s->level != KAP_LEVEL_OK && (s->expires_ns || !kap_rule_is_stopped(ts, s->rule)))
             return true;
     }
@@ -97,7 +97,7 @@ static bool can_inhibit(const struct kap_topics *ts, const struct kap_occurrence
 }
 
 /* A target stays in the index after its end, which may be held back as well. */
-static void place_row(struct kap_topics *ts, struct index *x, struct kap_occurrence *o, const struct kap_event *ev)
+static void place_row(struct kap_topics *ts, struct index *x, struct kap_active_alert *o, const struct kap_event *ev)
 {
     const struct kap_inhibition *in = x->inhibition;
     const enum role role = (can_inhibit(ts, o) && kap_matcher_list_holds(&in->source, ev) ? SOURCE : NONE) |
@@ -122,7 +122,7 @@ static void place_row(struct kap_topics *ts, struct index *x, struct kap_occurre
     (void)kap_map_put(x->entries, as_key(&address), e);
 }
 
-void kap_inhibitions_index_row(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *latest)
+void kap_inhibitions_index_row(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *latest)
 {
     void *x;
     if (kap_map_len(ts->table.inhibitions) == 0)
@@ -134,7 +134,7 @@ void kap_inhibitions_index_row(struct kap_topics *ts, struct kap_occurrence *o, 
     ts->table.revision++;
 }
 
-void kap_inhibitions_unindex_row(struct kap_topics *ts, const struct kap_occurrence *o)
+void kap_inhibitions_unindex_row(struct kap_topics *ts, const struct kap_active_alert *o)
 {
     void *x;
     for (size_t i = 0; kap_map_next(ts->table.inhibitions, &i, NULL, &x);)
@@ -144,7 +144,7 @@ void kap_inhibitions_unindex_row(struct kap_topics *ts, const struct kap_occurre
 /* --- queries --- */
 
 /* When its level changes, an alert has the former one in its other topic for a moment. It must not inhibit itself then. */
-static const struct kap_occurrence *find_other_alert(const struct entry_list *sources, const struct kap_event *ev)
+static const struct kap_active_alert *find_other_alert(const struct entry_list *sources, const struct kap_event *ev)
 {
     for (const struct entry *e = LIST_FIRST(sources); e; e = LIST_NEXT(e, link))
         if (e->alert != hash_alert(ev))
@@ -152,20 +152,20 @@ static const struct kap_occurrence *find_other_alert(const struct entry_list *so
     return NULL;
 }
 
-static const struct kap_occurrence *find_source(const struct index *x, const struct kap_event *ev)
+static const struct kap_active_alert *find_source(const struct index *x, const struct kap_event *ev)
 {
     if (!kap_matcher_list_holds(&x->inhibition->target, ev))
         return NULL;
     const uint64_t key = hash_equal_labels(x->inhibition, ev);
     const struct bucket *b = kap_map_get(x->buckets, as_key(&key));
-    const struct kap_occurrence *o = b ? find_other_alert(&b->entries[SOURCE], ev) : NULL;
+    const struct kap_active_alert *o = b ? find_other_alert(&b->entries[SOURCE], ev) : NULL;
     return o || !b || kap_matcher_list_holds(&x->inhibition->source, ev) ? o : find_other_alert(&b->entries[BOTH], ev);
 }
 
-const struct kap_occurrence *kap_inhibitions_find_source(const struct kap_topics *ts, const struct kap_event *ev,
-                                                         struct kap_str *ret_id)
+const struct kap_active_alert *kap_inhibitions_find_source(const struct kap_topics *ts, const struct kap_event *ev,
+                                                           struct kap_str *ret_id)
 {
-    const struct kap_occurrence *o = NULL;
+    const struct kap_active_alert *o = NULL;
     void *x;
     for (size_t i = 0; !o && kap_map_next(ts->table.inhibitions, &i, ret_id, &x);)
         o = find_source(x, ev);
@@ -175,7 +175,7 @@ const struct kap_occurrence *kap_inhibitions_find_source(const struct kap_topics
 struct kap_event *kap_topics_find_inhibitor(struct kap_topics *ts, const struct kap_event *ev)
 {
     kap_lock(&ts->lock);
-    const struct kap_occurrence *o = kap_inhibitions_find_source(ts, ev, NULL);
+    const struct kap_active_alert *o = kap_inhibitions_find_source(ts, ev, NULL);
     struct kap_event *source = o ? kap_row_event(o, kap_row_shown_bytes(ts, o)) : NULL;
     kap_unlock(&ts->lock);
     return source;
@@ -209,7 +209,7 @@ static void free_index(struct kap_topics *ts, struct index *x)
 static struct index *build_index(struct kap_topics *ts, struct kap_inhibition *in)
 {
     struct index *x = KAP_NEW(struct index);
-    struct kap_occurrence *o;
+    struct kap_active_alert *o;
     void *e;
     *x = (struct index){ in, kap_map_new(), kap_map_new() };
     for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));) {
@@ -232,7 +232,7 @@ void kap_topics_set_inhibition(struct kap_topics *ts, struct kap_str id, struct 
         free_index(ts, old);
     ts->table.revision++;
     kap_unlock(&ts->lock);
-    kap_table_call_driver(ts);
+    kap_alert_table_call_driver(ts);
 }
 
 void kap_inhibitions_free_all(struct kap_topics *ts)

@@ -30,7 +30,7 @@ static uint64_t hash_of(const struct kap_inhibit *in, const struct kap_event *ev
     return hash;
 }
 
-void kap_inhibitor_set(struct kap_source *s, const struct kap_event *ev)
+void kap_inhibitor_set(struct kap_alert_source *s, const struct kap_event *ev)
 {
     struct kap_str inhibits = kap_rule_read(s->rule).inhibits;
     struct kap_inhibit in;
@@ -57,7 +57,7 @@ static void note_kinds(struct kap_alert_table *table, const struct kap_sym *rule
 }
 
 /* The alerts of a task that does not run stay open, and inhibit nothing. */
-void kap_inhibitor_count(struct kap_topics *ts, struct kap_source *s, bool is_open)
+void kap_inhibitor_count(struct kap_topics *ts, struct kap_alert_source *s, bool is_open)
 {
     struct kap_alert_table *table = &ts->table;
     const bool counts = is_open && s->ninhibits && !kap_rule_is_stopped(ts, s->rule);

@@ -54,32 +54,32 @@ void kap_listed_alerts_unref(struct kap_listed_alerts *all)
 
 /* --- the rows of an alert; with the lock held --- */
 
-static bool is_listed(const struct kap_occurrence *o, int64_t now_ns)
+static bool is_listed(const struct kap_active_alert *o, int64_t now_ns)
 {
     return o->level != KAP_LEVEL_OK ||
            (o->worst != KAP_LEVEL_OK && now_ns - o->marks.reached_ns[KAP_LEVEL_OK] <= KAP_LISTED_ENDED_S * KAP_S);
 }
 
 /* The main row is in the named topic of the alert node, else in its own one, else in one that it is published to. */
-static bool goes_before(const struct kap_occurrence *a, const struct kap_occurrence *b)
+static bool goes_before(const struct kap_active_alert *a, const struct kap_active_alert *b)
 {
     if (a->is_published != b->is_published)
         return b->is_published;
     const bool a_is_own = kap_topic_is_anonymous(kap_sym_str(a->topic->name));
     if (a_is_own != kap_topic_is_anonymous(kap_sym_str(b->topic->name)))
         return !a_is_own;
-    const int64_t a_ns = kap_alert_marks_latest(&a->marks), b_ns = kap_alert_marks_latest(&b->marks);
+    const int64_t a_ns = kap_alert_timestamps_latest(&a->marks), b_ns = kap_alert_timestamps_latest(&b->marks);
     if (!a->is_published && a->rule != b->rule && a_ns != b_ns)
         return a_ns > b_ns; /* the node has got another topic */
     return kap_sym_cmp(a->topic->name, b->topic->name) < 0;
 }
 
 /* The main one first. Rows that belong to an earlier occurrence than the main one are left out. */
-static size_t rows_of(struct kap_topics *ts, const struct kap_occurrence *o, int64_t now_ns,
-                      const struct kap_occurrence *ret[ROWS_MAX])
+static size_t rows_of(struct kap_topics *ts, const struct kap_active_alert *o, int64_t now_ns,
+                      const struct kap_active_alert *ret[ROWS_MAX])
 {
     size_t n = 0, kept = 1;
-    const struct kap_occurrence *other;
+    const struct kap_active_alert *other;
     for (size_t at = 0; n < ROWS_MAX && (other = kap_row_next_of_alert(ts, o, &at));) {
         if (!is_listed(other, now_ns))
             continue;
@@ -95,7 +95,7 @@ static size_t rows_of(struct kap_topics *ts, const struct kap_occurrence *o, int
 }
 
 /* If tasks share the event ID, the latest event may be the recovery of one that no longer sets the level. */
-static const struct kap_sym *find_shown_rule(const struct kap_occurrence *o)
+static const struct kap_sym *find_shown_rule(const struct kap_active_alert *o)
 {
     for (size_t i = o->nsources; i-- > 0 && o->state->level != o->level;)
         if (o->sources[i].level == o->level && o->sources[i].event)
@@ -103,7 +103,7 @@ static const struct kap_sym *find_shown_rule(const struct kap_occurrence *o)
     return o->rule;
 }
 
-void kap_listed_alert_facts(struct kap_listed_alert *a, const struct kap_occurrence *o)
+void kap_listed_alert_facts(struct kap_listed_alert *a, const struct kap_active_alert *o)
 {
     const struct kap_alert_rule rule = kap_rule_read(find_shown_rule(o));
     *a = (struct kap_listed_alert){ .task = rule.task,
@@ -114,7 +114,7 @@ void kap_listed_alert_facts(struct kap_listed_alert *a, const struct kap_occurre
                                     .open_ns = o->open_ns,
                                     .level_ns = o->level_ns,
                                     .ended_ns = o->ended_ns,
-                                    .changed_ns = kap_alert_marks_latest(&o->marks),
+                                    .changed_ns = kap_alert_timestamps_latest(&o->marks),
                                     .marks = o->marks,
                                     .topics = { o->topic->name },
                                     .ntopics = 1,
@@ -122,15 +122,15 @@ void kap_listed_alert_facts(struct kap_listed_alert *a, const struct kap_occurre
                                     .note = KAP_STR("") };
 }
 
-static void add_row(struct kap_listed_alert *a, const struct kap_occurrence *o, struct kap_arena *arena)
+static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o, struct kap_arena *arena)
 {
     if (o->topic->name != a->topics[0] && a->ntopics < KAP_LISTED_TOPICS)
         a->topics[a->ntopics++] = o->topic->name;
     if (o->level == a->level)
-        a->changed_ns = KAP_MAX(a->changed_ns, kap_alert_marks_latest(&o->marks));
+        a->changed_ns = KAP_MAX(a->changed_ns, kap_alert_timestamps_latest(&o->marks));
     a->former_topic = a->former_topic ? a->former_topic : o->former_topic;
-    for (size_t i = 0; i < o->nreceipts && o->level == a->level; i++) {
-        const struct kap_alert_receipt *r = &o->receipts[i];
+    for (size_t i = 0; i < o->nflog_count && o->level == a->level; i++) {
+        const struct kap_nflog_entry *r = &o->nflog[i];
         if (!r->shown)
             continue;
         a->results = KAP_ARENA_ROOM(arena, a->results, a->nresults);
@@ -146,10 +146,10 @@ static void add_row(struct kap_listed_alert *a, const struct kap_occurrence *o, 
     }
 }
 
-static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to, const struct kap_occurrence **rows,
+static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to, const struct kap_active_alert **rows,
                              size_t n)
 {
-    const struct kap_occurrence *o = rows[0];
+    const struct kap_active_alert *o = rows[0];
     struct copy *c = KAP_ARENA_NEW(to->arena, struct copy);
     kap_listed_alert_facts(&c->alert, o);
     c->alert.id = kap_arena_str(to->arena, kap_state_id(o->state));
@@ -226,7 +226,7 @@ static struct kap_listed_alerts *copy_all(struct kap_topics *ts)
 {
     const struct kap_table *index = &ts->table.by_alert;
     const int64_t now_ns = kap_clock_wall(ts->opts.clock);
-    const struct kap_occurrence *o, *rows[ROWS_MAX];
+    const struct kap_active_alert *o, *rows[ROWS_MAX];
     struct kap_listed_alerts *all = copies_new();
     const uint32_t rebuilt = index->rebuilt;
     bool pauses = true;
@@ -275,7 +275,7 @@ static struct kap_listed_alerts *all_alerts(struct kap_topics *ts)
     ts->table.listed = all;
     kap_unlock(&ts->lock);
     kap_listed_alerts_unref(known);
-    kap_table_call_driver(ts); /* it frees the copies */
+    kap_alert_table_call_driver(ts); /* it frees the copies */
     return all;
 }
 
@@ -296,11 +296,11 @@ const struct kap_listed_alert *kap_listing_find(struct kap_listing *l, struct ka
 {
     struct kap_topics *ts = l->ts;
     const int64_t now_ns = kap_clock_wall(ts->opts.clock);
-    const struct kap_occurrence *rows[ROWS_MAX];
+    const struct kap_active_alert *rows[ROWS_MAX];
     if (!l->found)
         l->found = copies_new();
     kap_lock(&ts->lock);
-    const struct kap_occurrence *o = kap_row_find(ts, topic, id);
+    const struct kap_active_alert *o = kap_row_find(ts, topic, id);
     const size_t n = o && is_listed(o, now_ns) ? rows_of(ts, o, now_ns, rows) : 0;
     struct copy *c = n ? add_copy(ts, l->found, rows, n) : NULL;
     kap_unlock(&ts->lock);

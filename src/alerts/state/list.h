@@ -38,7 +38,7 @@ struct kap_listed_alert {
     int64_t time_ns;                       /* of the latest event's data; so are the next three */
     int64_t open_ns, level_ns, ended_ns;   /* when it left OK, reached this level, and ended (0: it is open) */
     int64_t changed_ns;                    /* wall clock: when the level changed, in the last of its rows */
-    struct kap_alert_marks marks;
+    struct kap_alert_timestamps marks;
     const struct kap_tags *tags;
     struct kap_str name, message;
     struct kap_field *fields;

@@ -1,6 +1,6 @@
 /* Rows in binary form, for the disk, for joining members and for changes without an event.
  *
- *   version 3   3, the level that was sent last, the occurrence (cells.c) with its length before it, the event (event.h)
+ *   version 3   3, the level that was sent last, the occurrence (active_alert_codec.c) with its length before it, the event (event.h)
  *   version 2   2, the event. If that is marked as quiet, its previous level is the one that was sent last */
 #include "alerts/state/table_internal.h"
 
@@ -17,8 +17,8 @@ enum { EVENT_VERSION = 2, ROW_VERSION = 3 };
 static void pack(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_buf *out)
 {
     kap_buf_reset(&ts->packed);
-    if (st->occurrence)
-        kap_occurrence_encode(st->occurrence, &ts->packed);
+    if (st->active_alert)
+        kap_active_alert_encode(st->active_alert, &ts->packed);
     kap_buf_addc(out, ROW_VERSION);
     kap_buf_addc(out, (char)st->sent);
     kap_add_str(out, kap_buf_str(&ts->packed));
@@ -95,9 +95,9 @@ bool kap_packed_row_read_times(struct kap_str packed, struct kap_row_times *ret)
     struct kap_event *ev;
     if (!split(packed, &p) || kap_event_decode(p.event, &ev, NULL) != KAP_OK)
         return false;
-    struct kap_occurrence *o = p.cells.n ? kap_occurrence_decode(p.cells) : NULL;
-    *ret = (struct kap_row_times){ ev->time_ns, o ? kap_alert_marks_latest(&o->marks) : ev->time_ns };
-    kap_occurrence_free(o);
+    struct kap_active_alert *o = p.cells.n ? kap_active_alert_decode(p.cells) : NULL;
+    *ret = (struct kap_row_times){ ev->time_ns, o ? kap_alert_timestamps_latest(&o->marks) : ev->time_ns };
+    kap_active_alert_free(o);
     kap_event_unref(ev);
     return true;
 }
@@ -105,10 +105,10 @@ bool kap_packed_row_read_times(struct kap_str packed, struct kap_row_times *ret)
 /* --- loading --- */
 
 struct kap_state *kap_table_put(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
-                                struct kap_occurrence *o, enum kap_level sent)
+                                struct kap_active_alert *o, enum kap_level sent)
 {
     struct kap_state *st = kap_state_set(ts, t, ev, sent, kap_clock_mono(ts->opts.clock));
-    kap_occurrence_free(kap_row_detach(ts, st));
+    kap_active_alert_free(kap_row_detach(ts, st));
     if (o) {
         kap_row_attach(ts, t, st, o);
         kap_row_changed(ts, o);
@@ -132,9 +132,9 @@ static void convert(struct kap_topics *ts, struct kap_topic *t, struct kap_event
     const enum kap_level sent = ev->quiet ? ev->previous : ev->level;
     const int64_t at_ns = KAP_MIN(KAP_MAX(ev->time_ns, 1), wall_ns);
     struct kap_state *st = kap_state_find(t, ev->id);
-    struct kap_occurrence *o = st ? st->occurrence : NULL;
+    struct kap_active_alert *o = st ? st->active_alert : NULL;
     const bool is_new = !o, is_ok = ev->level == KAP_LEVEL_OK;
-    ev->rule = kap_table_rule_of(t, ev);
+    ev->rule = kap_alert_table_rule_of(t, ev);
     if (o)
         kap_sources_prepare(ts, o, ev);
     st = kap_state_set(ts, t, ev, sent, kap_clock_mono(ts->opts.clock));
@@ -142,7 +142,7 @@ static void convert(struct kap_topics *ts, struct kap_topic *t, struct kap_event
     if (is_new && is_ok &&
         (ev->previous == KAP_LEVEL_OK || (wall_ns - at_ns > KAP_LISTED_ENDED_S * KAP_S && !owes_end)))
         return;
-    o = kap_row_occurrence(ts, t, st, ev->rule);
+    o = kap_row_active_alert(ts, t, st, ev->rule);
     if (is_new && ev->previous != KAP_LEVEL_OK) {
         struct kap_event before = kap_event_borrow(ev);
         before.level = ev->previous;
@@ -163,9 +163,9 @@ struct loading {
     struct kap_topic *t;
     struct kap_event *ev;
     struct parts parts;
-    struct kap_occurrence *o; /* NULL: the row has none, or they are to be made */
-    enum kap_level level;     /* of the row that is replaced */
-    int64_t open_ns;          /* and when its problem began */
+    struct kap_active_alert *o; /* NULL: the row has none, or they are to be made */
+    enum kap_level level;       /* of the row that is replaced */
+    int64_t open_ns;            /* and when its problem began */
     bool was_known;
 };
 
@@ -176,11 +176,11 @@ static bool begin_loading(struct loading *l, struct kap_row_name row, struct kap
         return false;
     l->ev->topic = kap_arena_str(l->ev->arena, row.topic); /* release 0.2.0 has copied states between topics */
     l->ev->id = kap_arena_str(l->ev->arena, row.id);
-    l->o = l->parts.cells.n ? kap_occurrence_decode(l->parts.cells) : NULL;
+    l->o = l->parts.cells.n ? kap_active_alert_decode(l->parts.cells) : NULL;
     l->parts.has_cells &= l->o || (l->parts.cells.n == 0 && l->ev->level == KAP_LEVEL_OK);
     kap_lock(&l->ts->lock);
     l->t = kap_topics_for_event(l->ts, row.topic);
-    const struct kap_occurrence *old = kap_row_find(l->ts, row.topic, row.id);
+    const struct kap_active_alert *old = kap_row_find(l->ts, row.topic, row.id);
     l->was_known = old != NULL;
     l->level = old ? old->level : KAP_LEVEL_OK;
     l->open_ns = old ? old->open_ns : 0;
@@ -201,11 +201,12 @@ static void finish_loading(struct loading *l, int64_t wall_ns)
     struct kap_topics *ts = l->ts;
     struct kap_alert_change change;
     struct kap_state *st = kap_state_find(l->t, l->ev->id);
-    struct kap_occurrence *o = st->occurrence;
-    const bool is_recent = o && (o->level || wall_ns - kap_alert_marks_latest(&o->marks) <= KAP_LISTED_ENDED_S * KAP_S);
+    struct kap_active_alert *o = st->active_alert;
+    const bool is_recent = o &&
+                           (o->level || wall_ns - kap_alert_timestamps_latest(&o->marks) <= KAP_LISTED_ENDED_S * KAP_S);
     const bool reports = o && o->worst &&
                          (l->was_known ? o->level != l->level || o->open_ns != l->open_ns : is_recent) &&
-                         kap_table_describe_change(ts, o, l->ev, &change);
+                         kap_alert_table_describe_change(ts, o, l->ev, &change);
     if (o && !o->is_ended)
         kap_row_wake(ts, o, 0);
     if (l->level != KAP_LEVEL_OK && (!o || o->level == KAP_LEVEL_OK))
@@ -218,7 +219,7 @@ static void finish_loading(struct loading *l, int64_t wall_ns)
     } else if (!is_recent && !l->was_known && l->ev->previous != KAP_LEVEL_OK && ts->opts.store.past) {
         ts->opts.store.past(ts->opts.store.ctx, l->ev);
     }
-    kap_occurrence_free(l->o);
+    kap_active_alert_free(l->o);
     kap_event_unref(l->ev);
 }
 
@@ -232,7 +233,7 @@ static void delete_row(struct kap_topics *ts, struct kap_row_name row)
     kap_unlock(&ts->lock);
 }
 
-static void allow_repetition(struct kap_source *s, int64_t wall_ns)
+static void allow_repetition(struct kap_alert_source *s, int64_t wall_ns)
 {
     if (s->level != KAP_LEVEL_OK && s->expires_ns && s->expires_ns <= wall_ns)
         s->expires_ns = wall_ns + REPEATED_NS;
@@ -247,7 +248,7 @@ void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct 
     if (!begin_loading(&l, row, packed))
         return;
     replace(&l, wall_ns);
-    const struct kap_occurrence *o = kap_state_find(l.t, row.id)->occurrence;
+    const struct kap_active_alert *o = kap_state_find(l.t, row.id)->active_alert;
     for (size_t i = 0; o && (from_disk || !l.parts.has_cells) && i < o->nsources; i++)
         allow_repetition(&o->sources[i], wall_ns);
     finish_loading(&l, wall_ns);
@@ -268,16 +269,16 @@ static void merge(struct loading *l, struct kap_state *st, struct kap_row_merge 
 {
     struct kap_topics *ts = l->ts;
     if (how.is_newer) {
-        struct kap_occurrence *ours = kap_row_detach(ts, st);
+        struct kap_active_alert *ours = kap_row_detach(ts, st);
         st = kap_table_put(ts, l->t, l->ev, KAP_STEAL(l->o), l->parts.sent);
         l->o = ours;
     }
     if (!l->o || (how.is_newer && !how.both_changed))
         return;
-    struct kap_occurrence *o = kap_row_occurrence(ts, l->t, st, l->o->rule);
-    kap_occurrence_merge(o, l->o, how.both_changed ? NULL : l->o);
+    struct kap_active_alert *o = kap_row_active_alert(ts, l->t, st, l->o->rule);
+    kap_active_alert_merge(o, l->o, how.both_changed ? NULL : l->o);
     if (how.both_changed && how.has_delivered && !how.is_newer)
-        kap_occurrence_note_behind(o, l->o);
+        kap_active_alert_note_behind(o, l->o);
     kap_row_changed(ts, o);
 }
 
@@ -296,7 +297,7 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
     else if (!st || how.is_newer)
         replace(&l, wall_ns);
     if (how.has_delivered)
-        kap_groups_note_merge(ts, kap_state_find(l.t, row.id)->occurrence);
+        kap_groups_note_merge(ts, kap_state_find(l.t, row.id)->active_alert);
     finish_loading(&l, wall_ns);
     return true;
 }
@@ -307,13 +308,13 @@ bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, 
                                 enum kap_level level, int64_t wall_ns)
 {
     kap_lock(&ts->lock);
-    struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
+    struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
     if (o) {
-        struct kap_alert_receipt *r = NULL;
-        for (size_t i = 0; i < o->nreceipts; i++)
-            r = kap_str_eq(kap_sym_str(o->receipts[i].handler), contact) ? &o->receipts[i] : r;
+        struct kap_nflog_entry *r = NULL;
+        for (size_t i = 0; i < o->nflog_count; i++)
+            r = kap_str_eq(kap_sym_str(o->nflog[i].handler), contact) ? &o->nflog[i] : r;
         if (!r)
-            r = kap_alert_receipt_add(o, kap_sym(contact), (struct kap_destination){ .options = kap_sym_c("{}") });
+            r = kap_nflog_add(o, kap_sym(contact), (struct kap_destination){ .options = kap_sym_c("{}") });
         r->level = r->confirmed = level;
         r->is_open = level != KAP_LEVEL_OK;
         o->assumed = o->is_assumed ? o->assumed : o->state->sent;
@@ -330,7 +331,7 @@ bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, 
 bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, int64_t ends_ns)
 {
     kap_lock(&ts->lock);
-    const struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
+    const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
     const bool converts = o && o->is_assumed && o->nsources == 1 && o->sources[0].expires_ns && ends_ns > 0;
     if (converts) {
         o->sources[0].expires_ns = ends_ns;

@@ -13,25 +13,27 @@
 struct place {
     const struct kap_topic *topic;
     const struct kap_state *state;
-    const struct kap_source *source; /* NULL: the group has the state, and is OK or not known as a source */
+    const struct kap_alert_source *source; /* NULL: the group has the state, and is OK or not known as a source */
 };
 
-static struct place find_in(struct kap_topics *ts, struct kap_str topic, const struct kap_alert_of *who, uint64_t key)
+static struct place find_in(struct kap_topics *ts, struct kap_str topic, const struct kap_alert_lookup *who,
+                            uint64_t key)
 {
     const struct kap_topic *t = topic.n ? kap_topics_find(ts, topic) : NULL;
     const struct kap_state *st = t ? kap_state_find(t, who->id) : NULL;
-    const struct kap_source *s = st && st->occurrence ? kap_source_find(st->occurrence, who->rule, key) : NULL;
+    const struct kap_alert_source *s = st && st->active_alert ? kap_alert_source_find(st->active_alert, who->rule, key)
+                                                              : NULL;
     if (s || (st && kap_event_packed_is_of(kap_state_event(ts, t, st), who)))
         return (struct place){ t, st, s };
     return (struct place){ 0 };
 }
 
 /* The number of a node changes if another one is inserted above it. Rows of the present run belong to other nodes. */
-static struct place find_renumbered(struct kap_topics *ts, const struct kap_alert_of *who, uint64_t key)
+static struct place find_renumbered(struct kap_topics *ts, const struct kap_alert_lookup *who, uint64_t key)
 {
-    const struct kap_occurrence *o;
+    const struct kap_active_alert *o;
     for (size_t at = 0; (o = kap_row_next_of_task(ts, who->task, who->id, &at));) {
-        const struct kap_source *s = kap_source_find(o, who->rule, key);
+        const struct kap_alert_source *s = kap_alert_source_find(o, who->rule, key);
         if (s && kap_topic_is_anonymous(kap_sym_str(o->topic->name)) &&
             !kap_str_eq(kap_rule_read(s->rule).run, who->run))
             return (struct place){ o->topic, o->state, s };
@@ -43,7 +45,7 @@ static struct kap_event_state state_at(struct kap_topics *ts, struct place at, s
 {
     struct kap_event_state ret = kap_state_view(at.state, NULL);
     struct kap_str its_run;
-    const struct kap_occurrence *o = at.state->occurrence;
+    const struct kap_active_alert *o = at.state->active_alert;
     if (at.source) {
         ret.level = at.source->level;
         ret.time_ns = at.source->time_ns;
@@ -54,29 +56,29 @@ static struct kap_event_state state_at(struct kap_topics *ts, struct place at, s
     ret.end = at.state->end;
     if (ret.level == KAP_LEVEL_OK || !o)
         return ret;
-    struct kap_event *ev = at.source ? kap_source_event(ts, o, at.source) : kap_row_event(o, packed);
+    struct kap_event *ev = at.source ? kap_alert_source_event(ts, o, at.source) : kap_row_event(o, packed);
     ret.duration_ns = ev ? ev->duration_ns : 0;
     ret.raised_ns = ev ? (int64_t)ev->sequence : 0;
     kap_event_unref(ev);
     return ret;
 }
 
-static bool has_earlier_rows(struct kap_topics *ts, const struct kap_alert_of *who, uint64_t key)
+static bool has_earlier_rows(struct kap_topics *ts, const struct kap_alert_lookup *who, uint64_t key)
 {
-    const struct kap_occurrence *o;
+    const struct kap_active_alert *o;
     for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
-        const struct kap_source *s = o->is_published ? NULL : kap_source_find(o, who->rule, key);
+        const struct kap_alert_source *s = o->is_published ? NULL : kap_alert_source_find(o, who->rule, key);
         if (s && s->rule != who->rule)
             return true;
     }
     return false;
 }
 
-bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, struct kap_event_state *ret,
+bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_event_state *ret,
                         bool *ret_continues)
 {
     kap_lock(&ts->lock);
-    const uint64_t key = ts->table.nopen ? kap_source_key(who->task, who->group) : 0;
+    const uint64_t key = ts->table.nopen ? kap_alert_source_key(who->task, who->group) : 0;
     const struct place own = find_in(ts, who->anonymous, who, key);
     struct place found = own.state ? own : find_in(ts, who->named, who, key);
     if (!found.state && key)
@@ -88,15 +90,15 @@ bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, s
     return found.state;
 }
 
-int64_t kap_topics_awaiting_group(struct kap_topics *ts, const struct kap_alert_of *who)
+int64_t kap_topics_awaiting_group(struct kap_topics *ts, const struct kap_alert_lookup *who)
 {
-    const uint64_t key = kap_source_key(who->task, who->group);
-    const struct kap_occurrence *o;
+    const uint64_t key = kap_alert_source_key(who->task, who->group);
+    const struct kap_active_alert *o;
     int64_t last_ns = INT64_MIN;
     kap_lock(&ts->lock);
     for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
-        const struct kap_source *s = o->is_published ? NULL : kap_source_find(o, who->rule, key);
-        if (s && kap_source_awaits(s, who->rule))
+        const struct kap_alert_source *s = o->is_published ? NULL : kap_alert_source_find(o, who->rule, key);
+        if (s && kap_alert_source_awaits(s, who->rule))
             last_ns = KAP_MAX(last_ns, s->time_ns);
     }
     kap_unlock(&ts->lock);
@@ -113,17 +115,16 @@ const _Atomic uint32_t *kap_topics_ends(const struct kap_topics *ts)
 enum kap_level kap_topics_level(struct kap_topics *ts, struct kap_row_name row)
 {
     kap_lock(&ts->lock);
-    const struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
+    const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
     const enum kap_level level = o ? o->level : KAP_LEVEL_OK;
     kap_unlock(&ts->lock);
     return level;
 }
 
-static bool was_sent(const struct kap_occurrence *o, const void *options)
+static bool was_sent(const struct kap_active_alert *o, const void *options)
 {
-    for (size_t i = 0; i < o->nreceipts; i++) {
-        const struct kap_handler *h = o->receipts[i].is_open ? kap_topic_handler(o->topic, o->receipts[i].handler)
-                                                             : NULL;
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        const struct kap_handler *h = o->nflog[i].is_open ? kap_topic_handler(o->topic, o->nflog[i].handler) : NULL;
         if (h && h->options == options)
             return true;
     }
@@ -137,9 +138,9 @@ void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const voi
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     for (size_t i = 0; t && (st = kap_table_next(&t->states, &i));) {
-        if (!st->occurrence || !was_sent(st->occurrence, options))
+        if (!st->active_alert || !was_sent(st->active_alert, options))
             continue;
-        struct kap_event *ev = kap_row_event(st->occurrence, kap_row_shown_bytes(ts, st->occurrence));
+        struct kap_event *ev = kap_row_event(st->active_alert, kap_row_shown_bytes(ts, st->active_alert));
         fn(ctx, ev);
         kap_event_unref(ev);
     }
@@ -148,21 +149,21 @@ void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const voi
 
 /* --- silences --- */
 
-bool kap_topics_marks(struct kap_topics *ts, struct kap_row_name row, struct kap_alert_marks *ret)
+bool kap_topics_alert_timestamps(struct kap_topics *ts, struct kap_row_name row, struct kap_alert_timestamps *ret)
 {
     kap_lock(&ts->lock);
-    const struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
-    *ret = o ? o->marks : (struct kap_alert_marks){ 0 };
+    const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
+    *ret = o ? o->marks : (struct kap_alert_timestamps){ 0 };
     kap_unlock(&ts->lock);
     return o;
 }
 
-static const struct kap_occurrence *moved_row(struct kap_topics *ts, const struct kap_silence_alert *a)
+static const struct kap_active_alert *moved_row(struct kap_topics *ts, const struct kap_silence_alert *a)
 {
     if (!kap_topic_is_anonymous(a->topic))
         return NULL;
     const char *task = a->topic.p + strlen("main:"), *colon = memchr(task, ':', a->topic.n - strlen("main:"));
-    const struct kap_occurrence *o;
+    const struct kap_active_alert *o;
     for (size_t at = 0; (o = kap_row_next_of_task(ts, kap_strn(task, (size_t)(colon - task)), a->event, &at));)
         if (o->former_topic && kap_str_eq(kap_sym_str(o->former_topic), a->topic))
             return o;
@@ -178,12 +179,12 @@ bool kap_topics_have_ended(struct kap_topics *ts, const struct kap_silence *s)
     bool have_ended = s->until_ok && s->nalerts;
     kap_lock(&ts->lock);
     for (size_t i = 0; i < s->nalerts && have_ended; i++) {
-        const struct kap_occurrence *o = kap_row_find(ts, s->alerts[i].topic, s->alerts[i].event);
+        const struct kap_active_alert *o = kap_row_find(ts, s->alerts[i].topic, s->alerts[i].event);
         const int64_t seen_ns = kap_silence_seen_ns(s, i);
         o = o ? o : moved_row(ts, &s->alerts[i]);
         have_ended = o && o->level != KAP_LEVEL_OK
                          ? o->marks.began_ns > seen_ns && wall_ns - o->marks.began_ns > MERGED_NS
-                         : is_old || (o && kap_alert_marks_latest(&o->marks) > seen_ns);
+                         : is_old || (o && kap_alert_timestamps_latest(&o->marks) > seen_ns);
     }
     kap_unlock(&ts->lock);
     return have_ended;
@@ -236,14 +237,14 @@ struct unreached {
     struct kap_map *all;
 };
 
-static void count(struct unreached *u, const struct kap_occurrence *o, int why, const struct kap_sym *name)
+static void count(struct unreached *u, const struct kap_active_alert *o, int why, const struct kap_sym *name)
 {
     const void *key[] = { o->topic->name, name, why == KAP_UNREACHED_REFUSED ? NULL : u };
-    struct kap_unreached *one = kap_map_get(u->all, kap_strn((const char *)key, sizeof key));
+    struct kap_unreached_alerts *one = kap_map_get(u->all, kap_strn((const char *)key, sizeof key));
     const struct kap_str id = kap_state_id(o->state);
     if (!one) {
-        one = KAP_ARENA_NEW(u->arena, struct kap_unreached);
-        *one = (struct kap_unreached){ why, kap_sym_str(o->topic->name), kap_sym_str(name) };
+        one = KAP_ARENA_NEW(u->arena, struct kap_unreached_alerts);
+        *one = (struct kap_unreached_alerts){ why, kap_sym_str(o->topic->name), kap_sym_str(name) };
         (void)kap_map_put(u->all, kap_strn((const char *)key, sizeof key), one);
     }
     if (one->n++ == 0 || kap_str_cmp(id, one->id) < 0) /* the same one on all members */
@@ -251,22 +252,22 @@ static void count(struct unreached *u, const struct kap_occurrence *o, int why, 
 }
 
 /* Whether a destination in any topic of the alert has accepted its level, or may still. */
-static bool reaches_any(const struct kap_topics *ts, const struct kap_occurrence *o)
+static bool reaches_any(const struct kap_topics *ts, const struct kap_active_alert *o)
 {
-    const struct kap_occurrence *row;
+    const struct kap_active_alert *row;
     for (size_t at = 0; (row = kap_row_next_of_alert(ts, o, &at));)
-        for (size_t i = 0; i < row->nreceipts; i++)
-            if (row->receipts[i].confirmed == row->level || kap_alert_receipt_is_pending(&row->receipts[i]))
+        for (size_t i = 0; i < row->nflog_count; i++)
+            if (row->nflog[i].confirmed == row->level || kap_nflog_is_pending(&row->nflog[i]))
                 return true;
     return false;
 }
 
-static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_occurrence *o, int64_t wall_ns)
+static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_active_alert *o, int64_t wall_ns)
 {
     if (kap_row_is_unmatched(ts, o, wall_ns))
         count(u, o, KAP_UNREACHED_UNMATCHED, kap_sym_c(""));
-    for (size_t i = 0; i < o->nreceipts; i++) {
-        const struct kap_alert_receipt *r = &o->receipts[i];
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        const struct kap_nflog_entry *r = &o->nflog[i];
         const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_handler(o->topic, r->handler) : NULL;
         if (h && r->confirmed != o->level &&
             (h->varies || kap_handler_has_groups(h) || h->destination.address == r->destination.address) &&
@@ -283,12 +284,13 @@ static void count_row(struct kap_topics *ts, struct unreached *u, const struct k
     }
 }
 
-void kap_topics_each_unreached(struct kap_topics *ts, void (*fn)(void *ctx, const struct kap_unreached *u), void *ctx)
+void kap_topics_each_unreached(struct kap_topics *ts, void (*fn)(void *ctx, const struct kap_unreached_alerts *u),
+                               void *ctx)
 {
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct unreached u = { arena, kap_map_new() };
-    const struct kap_occurrence *o;
+    const struct kap_active_alert *o;
     void *one;
     kap_lock(&ts->lock);
     for (size_t i = 0; ts->table.nopen && (o = kap_table_next(&ts->table.by_alert, &i));)
@@ -300,7 +302,7 @@ void kap_topics_each_unreached(struct kap_topics *ts, void (*fn)(void *ctx, cons
     kap_map_free(u.all);
 }
 
-void kap_unreached_text(const struct kap_unreached *u, struct kap_buf *out)
+void kap_unreached_text(const struct kap_unreached_alerts *u, struct kap_buf *out)
 {
     if (u->why == KAP_UNREACHED_REFUSED)
         kap_buf_addf(out, "handler %.*s has refused ", KAP_STR_ARG(u->name));
@@ -319,7 +321,7 @@ void kap_unreached_text(const struct kap_unreached *u, struct kap_buf *out)
 bool kap_topics_owes_ends(struct kap_topics *ts, struct kap_str task)
 {
     KAP_AUTO_BUF struct kap_buf prefix = { 0 };
-    const struct kap_occurrence *o;
+    const struct kap_active_alert *o;
     bool owes = false;
     kap_buf_addf(&prefix, "main:%.*s:", KAP_STR_ARG(task));
     kap_lock(&ts->lock);

@@ -55,21 +55,21 @@ bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_hand
 
 /* --- alerts that no handler matches --- */
 
-static bool was_sent(const struct kap_occurrence *o)
+static bool was_sent(const struct kap_active_alert *o)
 {
-    for (size_t i = 0; i < o->nreceipts; i++)
-        if (o->receipts[i].is_open && o->receipts[i].confirmed >= o->level)
+    for (size_t i = 0; i < o->nflog_count; i++)
+        if (o->nflog[i].is_open && o->nflog[i].confirmed >= o->level)
             return true;
     return false;
 }
 
-bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_occurrence *o)
+bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_active_alert *o)
 {
     bool has_receipt = false;
     if (o->state->level == KAP_LEVEL_OK || o->is_assumed || h->disabled || h->type->escalates)
         return false;
-    for (size_t i = 0; i < o->nreceipts; i++) {
-        const struct kap_alert_receipt *r = &o->receipts[i];
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        const struct kap_nflog_entry *r = &o->nflog[i];
         if (r->handler != h->name)
             continue;
         const bool has_lower_level = r->result == KAP_RESULT_SENT && r->confirmed < o->state->level;
@@ -81,13 +81,13 @@ bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_oc
 }
 
 /* A row without receipts was raised in a topic without handlers, which is no problem. */
-static bool came_too_late(const struct kap_handler *h, const struct kap_occurrence *o)
+static bool came_too_late(const struct kap_handler *h, const struct kap_active_alert *o)
 {
-    return (o->nreceipts || h->rules.is_fallback) && kap_handler_has_missed_row(h, o);
+    return (o->nflog_count || h->rules.is_fallback) && kap_handler_has_missed_row(h, o);
 }
 
 /* A handler may wait on purpose until the alert is critical, or has lasted for some time. */
-static bool has_receiver(const struct kap_occurrence *o, const struct kap_event *ev, bool counts_publish)
+static bool has_receiver(const struct kap_active_alert *o, const struct kap_event *ev, bool counts_publish)
 {
     const struct kap_handler *h;
     struct kap_event later = kap_event_borrow(ev), worse = kap_event_borrow(ev);
@@ -102,7 +102,7 @@ static bool has_receiver(const struct kap_occurrence *o, const struct kap_event 
 }
 
 /* A posted warning never becomes critical: its severity is one of the labels that identify it. */
-bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_occurrence *o, int64_t wall_ns)
+bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns)
 {
     if (o->level < KAP_LEVEL_WARNING || !o->topic->ndefined || was_sent(o) || kap_rule_is_stopped(ts, o->rule))
         return false;
@@ -110,13 +110,13 @@ bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_occurrence *o,
         if (!o->topic->defined[i].handler->match && !came_too_late(o->topic->defined[i].handler, o))
             return false;
     struct kap_event *ev = kap_row_event(o, kap_row_shown_bytes(ts, o));
-    const struct kap_occurrence *row;
+    const struct kap_active_alert *row;
     ev->level = o->level;
     bool is_unmatched = !ev->no_external && (o->level == KAP_LEVEL_CRITICAL || !kap_event_has_labels(ev));
     for (size_t at = 0; is_unmatched && (row = kap_row_next_of_alert(ts, o, &at));)
         is_unmatched = row->level == KAP_LEVEL_OK ||
                        !(kap_topic_is_anonymous(kap_sym_str(row->topic->name)) || has_receiver(row, ev, row == o));
-    is_unmatched = is_unmatched && !kap_owed_holds(ts, o, ev, wall_ns);
+    is_unmatched = is_unmatched && !kap_due_holds(ts, o, ev, wall_ns);
     kap_event_unref(ev);
     return is_unmatched;
 }
@@ -155,7 +155,7 @@ static void add_topic(struct route *r, struct kap_str name)
 /* False: nothing keeps the alert from a handler that matches it. */
 static bool explain_obstacle(const struct route *r, const struct kap_handler *h, struct kap_buf *out)
 {
-    const unsigned holds = kap_owed_holds(r->ts, NULL, &r->ev, r->wall_ns);
+    const unsigned holds = kap_due_holds(r->ts, NULL, &r->ev, r->wall_ns);
     struct kap_handler_env env;
     struct kap_error err;
     kap_topics_env(r->ts, h->type, &env);
@@ -165,7 +165,7 @@ static bool explain_obstacle(const struct route *r, const struct kap_handler *h,
         kap_buf_adds(out, err.msg);
     else if (!kap_handler_is_on(h, r->wall_ns))
         kap_buf_adds(out, "outside the hours of the handler");
-    else if ((holds & KAP_HELD_SILENCE) && !h->rules.ignores_silences)
+    else if ((holds & KAP_MUTED_SILENCE) && !h->rules.ignores_silences)
         kap_buf_adds(out, "a silence matches the alert");
     return out->n > 0;
 }

@@ -12,8 +12,8 @@ void kap_topics_each_spec(struct kap_topics *ts, struct kap_str topic,
 /* The topics to which a `publish` handler passes events; none for other kinds. */
 struct kap_strings kap_handler_get_targets(const struct kap_handler *h);
 
-struct kap_occurrence;
+struct kap_active_alert;
 /* Whether the handler was not sent the open alert, and is not owed it before its next event. With the lock held. */
-bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_occurrence *o);
+bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_active_alert *o);
 
 #endif

@@ -13,7 +13,7 @@ void kap_alert_table_init(struct kap_topics *ts)
     for (size_t i = 0; i < KAP_COUNT(maps); i++)
         *maps[i] = kap_map_new();
     table->inhibitions = kap_map_new();
-    kap_table_timers_init(ts);
+    kap_alert_table_timers_init(ts);
     kap_groups_init(ts);
 }
 
@@ -25,7 +25,7 @@ void kap_alert_table_free(struct kap_topics *ts)
     kap_inhibitions_free_all(ts);
     kap_escalation_forget_steps(ts);
     for (size_t i = 0; kap_map_next(table->formers, &i, NULL, &v);) {
-        kap_handler_unref(((struct kap_former *)v)->handler);
+        kap_handler_unref(((struct kap_former_destination *)v)->handler);
         kap_free(v);
     }
     struct kap_map *const maps[] = { table->tasks, table->steps, table->formers, table->inhibited };
@@ -45,14 +45,14 @@ void kap_alert_table_free(struct kap_topics *ts)
     kap_buf_done(&table->after);
 }
 
-struct kap_occurrence *kap_row_find(struct kap_topics *ts, struct kap_str topic, struct kap_str id)
+struct kap_active_alert *kap_row_find(struct kap_topics *ts, struct kap_str topic, struct kap_str id)
 {
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_state *st = t ? kap_state_find(t, id) : NULL;
-    return st ? st->occurrence : NULL;
+    return st ? st->active_alert : NULL;
 }
 
-struct kap_row_name kap_row_name_of(const struct kap_occurrence *o)
+struct kap_row_name kap_row_name_of(const struct kap_active_alert *o)
 {
     return (struct kap_row_name){ kap_sym_str(o->topic->name), kap_state_id(o->state) };
 }
@@ -64,11 +64,11 @@ static uint64_t alert_hash(struct kap_str task, struct kap_str id)
     return mix(kap_str_hash(task), kap_str_hash(id));
 }
 
-struct kap_occurrence *kap_row_next_of_task(const struct kap_topics *ts, struct kap_str task, struct kap_str id,
-                                            size_t *at)
+struct kap_active_alert *kap_row_next_of_task(const struct kap_topics *ts, struct kap_str task, struct kap_str id,
+                                              size_t *at)
 {
     const uint64_t hash = alert_hash(task, id);
-    struct kap_occurrence *o;
+    struct kap_active_alert *o;
     while ((o = kap_table_match(&ts->table.by_alert, hash, at)))
         if (o->alert == hash && kap_str_eq(kap_state_id(o->state), id))
             return o;
@@ -77,7 +77,7 @@ struct kap_occurrence *kap_row_next_of_task(const struct kap_topics *ts, struct 
 
 /* The number of a node may differ between runs. Events without a task, which are those of `aggregate`, are told apart by
  * their topic. */
-static bool is_same_alert(const struct kap_occurrence *a, const struct kap_occurrence *b)
+static bool is_same_alert(const struct kap_active_alert *a, const struct kap_active_alert *b)
 {
     const struct kap_alert_rule x = kap_rule_read(a->rule), y = kap_rule_read(b->rule);
     if (x.task.n == 0 && !a->is_published && !b->is_published)
@@ -86,16 +86,17 @@ static bool is_same_alert(const struct kap_occurrence *a, const struct kap_occur
            (x.hashes.naming && x.hashes.naming == y.hashes.naming && !kap_str_eq(x.run, y.run));
 }
 
-struct kap_occurrence *kap_row_next_of_alert(const struct kap_topics *ts, const struct kap_occurrence *o, size_t *at)
+struct kap_active_alert *kap_row_next_of_alert(const struct kap_topics *ts, const struct kap_active_alert *o,
+                                               size_t *at)
 {
-    struct kap_occurrence *other;
+    struct kap_active_alert *other;
     while ((other = kap_table_match(&ts->table.by_alert, o->alert, at)))
         if (other == o || (other->alert == o->alert && is_same_alert(o, other)))
             return other;
     return NULL;
 }
 
-void kap_row_set_rule(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_sym *rule)
+void kap_row_set_rule(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_sym *rule)
 {
     if (o->rule == rule)
         return;
@@ -107,7 +108,7 @@ void kap_row_set_rule(struct kap_topics *ts, struct kap_occurrence *o, const str
     kap_table_add(&ts->table.by_alert, o->alert = hash, o);
 }
 
-const struct kap_sym *kap_row_other_topic(const struct kap_occurrence *o)
+const struct kap_sym *kap_row_other_topic(const struct kap_active_alert *o)
 {
     const struct kap_alert_rule rule = kap_rule_read(o->rule);
     if (kap_topic_is_anonymous(kap_sym_str(o->topic->name)))
@@ -121,7 +122,7 @@ const struct kap_sym *kap_row_other_topic(const struct kap_occurrence *o)
 
 /* --- ended ones --- */
 
-static void unlist(struct kap_alert_table *table, struct kap_occurrence *o)
+static void unlist(struct kap_alert_table *table, struct kap_active_alert *o)
 {
     if (!o->is_ended)
         return;
@@ -132,7 +133,7 @@ static void unlist(struct kap_alert_table *table, struct kap_occurrence *o)
     table->nended--;
 }
 
-static int64_t expires_ns(const struct kap_occurrence *o)
+static int64_t expires_ns(const struct kap_active_alert *o)
 {
     return o->marks.reached_ns[KAP_LEVEL_OK] + KAP_LISTED_ENDED_S * KAP_S;
 }
@@ -140,10 +141,11 @@ static int64_t expires_ns(const struct kap_occurrence *o)
 /* A row that is replaced, or was owed something, comes back behind newer ones. It goes to its place if that is near, so that
  * members forget it at the same time. At the start they come in any order. One that is older than the first goes before it, so
  * that it does not displace newer ones. */
-static void list(struct kap_alert_table *table, struct kap_occurrence *o)
+static void list(struct kap_alert_table *table, struct kap_active_alert *o)
 {
     enum { NEAR = 64 };
-    struct kap_occurrence *before = table->ended && expires_ns(o) < expires_ns(table->ended) ? NULL : table->last_ended;
+    struct kap_active_alert *before = table->ended && expires_ns(o) < expires_ns(table->ended) ? NULL
+                                                                                               : table->last_ended;
     for (int i = 0; i < NEAR && before && expires_ns(before) > expires_ns(o); i++)
         before = before->prev_ended;
     o->prev_ended = before;
@@ -164,20 +166,20 @@ int64_t kap_rows_expire_at(const struct kap_topics *ts)
 void kap_rows_expire(struct kap_topics *ts, int64_t wall_ns)
 {
     while (ts->table.nended > KAP_LISTED_ENDED || kap_rows_expire_at(ts) <= wall_ns)
-        kap_occurrence_free(kap_row_detach(ts, ts->table.ended->state));
+        kap_active_alert_free(kap_row_detach(ts, ts->table.ended->state));
 }
 
 /* --- changes --- */
 
-static bool has_pinned(const struct kap_occurrence *o)
+static bool has_pinned(const struct kap_active_alert *o)
 {
-    for (size_t i = 0; i < o->nreceipts; i++)
-        if (o->receipts[i].destination.options)
+    for (size_t i = 0; i < o->nflog_count; i++)
+        if (o->nflog[i].destination.options)
             return true;
     return false;
 }
 
-void kap_row_changed(struct kap_topics *ts, struct kap_occurrence *o)
+void kap_row_changed(struct kap_topics *ts, struct kap_active_alert *o)
 {
     ts->table.revision++;
     kap_storm_index(ts, o, o->storm);
@@ -185,43 +187,43 @@ void kap_row_changed(struct kap_topics *ts, struct kap_occurrence *o)
         kap_table_add(&ts->table.pinned, kap_str_hash(kap_state_id(o->state)), o);
         o->is_pinned = true;
     }
-    for (size_t i = 0; i < o->nreceipts && o->is_pinned; i++)
-        if (o->receipts[i].is_former && kap_alert_receipt_is_pending(&o->receipts[i]))
-            kap_table_note_former(ts, &o->receipts[i], NULL);
-    if (o->level != KAP_LEVEL_OK || kap_occurrence_owes(o))
+    for (size_t i = 0; i < o->nflog_count && o->is_pinned; i++)
+        if (o->nflog[i].is_former && kap_nflog_is_pending(&o->nflog[i]))
+            kap_alert_table_note_former(ts, &o->nflog[i], NULL);
+    if (o->level != KAP_LEVEL_OK || kap_active_alert_owes(o))
         unlist(&ts->table, o);
     else if (!o->is_ended)
         list(&ts->table, o);
 }
 
-void kap_row_set_level(struct kap_topics *ts, struct kap_occurrence *o, enum kap_level level, int64_t time_ns,
+void kap_row_set_level(struct kap_topics *ts, struct kap_active_alert *o, enum kap_level level, int64_t time_ns,
                        int64_t wall_ns)
 {
     ts->table.nopen += (size_t)(level != KAP_LEVEL_OK) - (size_t)(o->level != KAP_LEVEL_OK);
-    kap_occurrence_set_level(o, level, time_ns, wall_ns);
+    kap_active_alert_set_level(o, level, time_ns, wall_ns);
     kap_inhibitions_index_row(ts, o, NULL);
 }
 
-void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st, struct kap_occurrence *o)
+void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st, struct kap_active_alert *o)
 {
     o->topic = t;
     o->state = st;
-    st->occurrence = o;
+    st->active_alert = o;
     o->alert = alert_hash(kap_rule_read(o->rule).task, kap_state_id(st));
     kap_table_add(&ts->table.by_alert, o->alert, o);
     ts->table.nopen += o->level != KAP_LEVEL_OK;
     for (size_t i = 0; i < o->nsources; i++)
-        kap_source_index(ts, o, &o->sources[i]);
+        kap_alert_source_index(ts, o, &o->sources[i]);
     kap_inhibitions_index_row(ts, o, NULL);
 }
 
-struct kap_occurrence *kap_row_detach(struct kap_topics *ts, struct kap_state *st)
+struct kap_active_alert *kap_row_detach(struct kap_topics *ts, struct kap_state *st)
 {
-    struct kap_occurrence *o = KAP_STEAL(st->occurrence);
+    struct kap_active_alert *o = KAP_STEAL(st->active_alert);
     if (!o)
         return NULL;
     for (size_t i = 0; i < o->nsources; i++)
-        kap_source_unindex(ts, o, &o->sources[i]);
+        kap_alert_source_unindex(ts, o, &o->sources[i]);
     kap_inhibitions_unindex_row(ts, o);
     if (o->is_pinned)
         kap_table_remove(&ts->table.pinned, kap_str_hash(kap_state_id(st)), o);
@@ -237,20 +239,20 @@ struct kap_occurrence *kap_row_detach(struct kap_topics *ts, struct kap_state *s
     return o;
 }
 
-struct kap_occurrence *kap_row_occurrence(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st,
-                                          const struct kap_sym *rule)
+struct kap_active_alert *kap_row_active_alert(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st,
+                                              const struct kap_sym *rule)
 {
-    if (!st->occurrence) {
-        struct kap_occurrence *o = kap_occurrence_new();
+    if (!st->active_alert) {
+        struct kap_active_alert *o = kap_active_alert_new();
         o->rule = rule;
         kap_row_attach(ts, t, st, o);
     }
-    return st->occurrence;
+    return st->active_alert;
 }
 
 /* --- events --- */
 
-struct kap_str kap_row_shown_bytes(struct kap_topics *ts, const struct kap_occurrence *o)
+struct kap_str kap_row_shown_bytes(struct kap_topics *ts, const struct kap_active_alert *o)
 {
     for (size_t i = o->nsources; i-- > 0 && o->state->level != o->level;)
         if (o->sources[i].level == o->level && o->sources[i].event)
@@ -259,7 +261,7 @@ struct kap_str kap_row_shown_bytes(struct kap_topics *ts, const struct kap_occur
 }
 
 /* Release 0.2.0 has marked events in a silence as quiet, and has copied states between topics. */
-struct kap_event *kap_row_event(const struct kap_occurrence *o, struct kap_str bytes)
+struct kap_event *kap_row_event(const struct kap_active_alert *o, struct kap_str bytes)
 {
     struct kap_event *ev;
     if (kap_event_decode(bytes, &ev, NULL) != KAP_OK)

@@ -9,20 +9,21 @@
 enum { RESOLVED_MAX = 16 }; /* firings of former episodes that a row keeps */
 
 /* Alerts of Kapacitor 1.5 have neither a task nor a group. */
-uint64_t kap_source_key(struct kap_str task, struct kap_str group)
+uint64_t kap_alert_source_key(struct kap_str task, struct kap_str group)
 {
     return task.n || group.n ? mix(kap_str_hash(task), kap_str_hash(group)) | 1 : 0;
 }
 
 /* A node of a later run continues the source of its group, also if its number has changed. */
-struct kap_source *kap_source_find(const struct kap_occurrence *o, const struct kap_sym *rule, uint64_t key)
+struct kap_alert_source *kap_alert_source_find(const struct kap_active_alert *o, const struct kap_sym *rule,
+                                               uint64_t key)
 {
-    struct kap_source *other = NULL;
+    struct kap_alert_source *other = NULL;
     for (size_t i = 0; i < o->nsources; i++)
         if (o->sources[i].key == key && o->sources[i].rule == rule)
             return &o->sources[i];
     for (size_t i = 0; i < o->nsources; i++) {
-        struct kap_source *s = &o->sources[i];
+        struct kap_alert_source *s = &o->sources[i];
         if (s->key != key && s->key != 0)
             continue;
         const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(rule);
@@ -34,7 +35,7 @@ struct kap_source *kap_source_find(const struct kap_occurrence *o, const struct 
     return other;
 }
 
-bool kap_source_awaits(const struct kap_source *s, const struct kap_sym *rule)
+bool kap_alert_source_awaits(const struct kap_alert_source *s, const struct kap_sym *rule)
 {
     const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(rule);
     int64_t was_ns, is_ns;
@@ -42,7 +43,7 @@ bool kap_source_awaits(const struct kap_source *s, const struct kap_sym *rule)
            kap_str_to_i64(is.run, &is_ns) && was_ns < is_ns;
 }
 
-void kap_source_index(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s)
+void kap_alert_source_index(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s)
 {
     if (s->expires_ns || !s->key)
         return;
@@ -51,7 +52,7 @@ void kap_source_index(struct kap_topics *ts, struct kap_occurrence *o, struct ka
     kap_inhibitor_count(ts, s, true);
 }
 
-void kap_source_unindex(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s)
+void kap_alert_source_unindex(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s)
 {
     if (s->expires_ns || !s->key)
         return;
@@ -59,13 +60,13 @@ void kap_source_unindex(struct kap_topics *ts, struct kap_occurrence *o, struct 
     kap_inhibitor_count(ts, s, false);
 }
 
-void kap_source_drop(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s)
+void kap_alert_source_drop(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s)
 {
-    kap_source_unindex(ts, o, s);
-    kap_source_remove(o, s);
+    kap_alert_source_unindex(ts, o, s);
+    kap_alert_source_remove(o, s);
 }
 
-static size_t kept_events(const struct kap_occurrence *o)
+static size_t kept_events(const struct kap_active_alert *o)
 {
     size_t n = 0;
     for (size_t i = 0; i < o->nsources; i++)
@@ -73,16 +74,17 @@ static size_t kept_events(const struct kap_occurrence *o)
     return n;
 }
 
-void kap_sources_prepare(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev)
+void kap_sources_prepare(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev)
 {
-    const struct kap_source *own = o->nsources ? kap_source_find(o, ev->rule, kap_source_key(ev->task, ev->group))
-                                               : NULL;
+    const struct kap_alert_source *own = o->nsources ? kap_alert_source_find(o, ev->rule,
+                                                                             kap_alert_source_key(ev->task, ev->group))
+                                                     : NULL;
     for (size_t i = 0; i < o->nsources; i++) {
-        struct kap_source *s = &o->sources[i];
+        struct kap_alert_source *s = &o->sources[i];
         if (!s->is_latest || s == own)
             continue;
         s->is_latest = false;
-        if (s->expires_ns || kept_events(o) >= KAP_SOURCE_EVENTS)
+        if (s->expires_ns || kept_events(o) >= KAP_ALERT_SOURCE_EVENTS)
             continue;
         const struct kap_str bytes = kap_state_event(ts, o->topic, o->state);
         s->event = memcpy(kap_alloc(bytes.n + 1), bytes.p, bytes.n);
@@ -90,19 +92,19 @@ void kap_sources_prepare(struct kap_topics *ts, struct kap_occurrence *o, const 
     }
 }
 
-void kap_source_forget_event(struct kap_source *s)
+void kap_alert_source_forget_event(struct kap_alert_source *s)
 {
     kap_free(KAP_STEAL(s->event));
     s->nevent = 0;
 }
 
-static void set_source(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s,
+static void set_source(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s,
                        const struct kap_event *ev, uint64_t key)
 {
     const bool is_same = s->rule == ev->rule && s->key == key;
     if (!is_same && s->rule)
-        kap_source_unindex(ts, o, s);
-    kap_source_forget_event(s);
+        kap_alert_source_unindex(ts, o, s);
+    kap_alert_source_forget_event(s);
     s->rule = ev->rule;
     s->key = key;
     s->level = ev->level;
@@ -111,7 +113,7 @@ static void set_source(struct kap_topics *ts, struct kap_occurrence *o, struct k
     if (is_same)
         return;
     kap_inhibitor_set(s, ev);
-    kap_source_index(ts, o, s);
+    kap_alert_source_index(ts, o, s);
 }
 
 static int64_t began_ns(const struct kap_event *ev)
@@ -122,38 +124,38 @@ static int64_t began_ns(const struct kap_event *ev)
 
 /* The firings of a posted alert are changed by commands. Its events only begin and end the row. The firing that begins it
  * is the first source. */
-static void note_posted(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev, int64_t wall_ns)
+static void note_posted(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev, int64_t wall_ns)
 {
     if (ev->level != KAP_LEVEL_OK && o->level != KAP_LEVEL_OK && o->nsources)
         return;
     for (size_t i = o->nsources, kept = 0; i-- > 0;)
-        if (!kap_source_is_of_task(&o->sources[i]) &&
-            (!kap_source_is_resolved(&o->sources[i], wall_ns) || ++kept > RESOLVED_MAX))
-            kap_source_drop(ts, o, &o->sources[i]);
+        if (!kap_alert_source_is_of_task(&o->sources[i]) &&
+            (!kap_alert_source_is_resolved(&o->sources[i], wall_ns) || ++kept > RESOLVED_MAX))
+            kap_alert_source_drop(ts, o, &o->sources[i]);
     if (ev->level == KAP_LEVEL_OK)
         return;
-    (void)kap_source_add(o);
+    (void)kap_alert_source_add(o);
     memmove(o->sources + 1, o->sources, (o->nsources - 1) * sizeof *o->sources);
-    o->sources[0] = (struct kap_source){
+    o->sources[0] = (struct kap_alert_source){
         .rule = ev->rule, .time_ns = began_ns(ev), .expires_ns = wall_ns + KAP_POSTED_NS, .level = ev->level, .key = 1
     };
 }
 
-static void note_group(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev)
+static void note_group(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev)
 {
-    const uint64_t key = kap_source_key(ev->task, ev->group);
-    struct kap_source *s = kap_source_find(o, ev->rule, key);
+    const uint64_t key = kap_alert_source_key(ev->task, ev->group);
+    struct kap_alert_source *s = kap_alert_source_find(o, ev->rule, key);
     if (ev->level == KAP_LEVEL_OK) {
         if (s)
-            kap_source_drop(ts, o, s);
+            kap_alert_source_drop(ts, o, s);
         return;
     }
     if (!s && o->nsources == KAP_SOURCES_MAX)
-        kap_source_drop(ts, o, o->sources);
-    set_source(ts, o, s ? s : kap_source_add(o), ev, key);
+        kap_alert_source_drop(ts, o, o->sources);
+    set_source(ts, o, s ? s : kap_alert_source_add(o), ev, key);
 }
 
-static enum kap_level highest_level(const struct kap_occurrence *o)
+static enum kap_level highest_level(const struct kap_active_alert *o)
 {
     enum kap_level level = KAP_LEVEL_OK;
     for (size_t i = 0; i < o->nsources; i++)
@@ -161,7 +163,7 @@ static enum kap_level highest_level(const struct kap_occurrence *o)
     return level;
 }
 
-void kap_sources_note(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev, int64_t wall_ns)
+void kap_sources_note(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev, int64_t wall_ns)
 {
     kap_row_set_rule(ts, o, ev->rule);
     o->is_published = ev->published > 0;
@@ -180,7 +182,8 @@ void kap_sources_note(struct kap_topics *ts, struct kap_occurrence *o, const str
     kap_row_set_level(ts, o, level, ev->time_ns, wall_ns);
 }
 
-struct kap_event *kap_source_event(struct kap_topics *ts, const struct kap_occurrence *o, const struct kap_source *s)
+struct kap_event *kap_alert_source_event(struct kap_topics *ts, const struct kap_active_alert *o,
+                                         const struct kap_alert_source *s)
 {
     if (!s->is_latest && !s->event)
         return NULL;
@@ -190,16 +193,16 @@ struct kap_event *kap_source_event(struct kap_topics *ts, const struct kap_occur
     return ev;
 }
 
-void kap_source_set_rule(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s,
-                         const struct kap_sym *rule)
+void kap_alert_source_set_rule(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s,
+                               const struct kap_sym *rule)
 {
-    kap_source_unindex(ts, o, s);
+    kap_alert_source_unindex(ts, o, s);
     s->rule = rule;
-    struct kap_event *ev = kap_source_event(ts, o, s);
+    struct kap_event *ev = kap_alert_source_event(ts, o, s);
     if (ev)
         kap_inhibitor_set(s, ev);
     kap_event_unref(ev);
-    kap_source_index(ts, o, s);
+    kap_alert_source_index(ts, o, s);
     if (s->is_latest)
         kap_row_set_rule(ts, o, rule);
     kap_inhibitions_index_row(ts, o, NULL);
@@ -208,7 +211,7 @@ void kap_source_set_rule(struct kap_topics *ts, struct kap_occurrence *o, struct
 /* --- ends that no node raises --- */
 
 /* The end has a source of its own in the log, so that later events of the node are not taken for older ones. */
-static void raise_end(struct kap_topics *ts, const struct kap_occurrence *o, struct kap_effects *effects,
+static void raise_end(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_effects *effects,
                       struct kap_event *ev, const char *reason)
 {
     const int64_t last_ns = ev->time_ns, open_ns = began_ns(ev);
@@ -230,22 +233,23 @@ static void raise_end(struct kap_topics *ts, const struct kap_occurrence *o, str
 
 /* Handlers that get each event get the end of each source whose event is kept. Other sources go without one, unless the
  * row ends with them. */
-void kap_sources_end(struct kap_topics *ts, struct kap_occurrence *o, struct kap_effects *effects,
-                     const char *(*reason)(void *ctx, const struct kap_source *s), void *ctx)
+void kap_sources_end(struct kap_topics *ts, struct kap_active_alert *o, struct kap_effects *effects,
+                     const char *(*reason)(void *ctx, const struct kap_alert_source *s), void *ctx)
 {
     const char *last = NULL; /* the reason of a source that went without an event */
     const enum kap_level level = o->level;
     for (size_t i = o->nsources; i-- > 0;) {
         const char *why = o->sources[i].is_latest || o->sources[i].event ? NULL : reason(ctx, &o->sources[i]);
         if (why)
-            kap_source_drop(ts, o, &o->sources[i]);
+            kap_alert_source_drop(ts, o, &o->sources[i]);
         last = why ? why : last;
     }
     if (last && highest_level(o) == KAP_LEVEL_OK) {
         struct kap_event *ev = kap_row_event(o, kap_state_event(ts, o->topic, o->state));
         ev->level = level;
         if (kap_event_is_posted(ev))
-            *kap_source_add(o) = (struct kap_source){ .rule = o->rule, .key = 1, .expires_ns = 1, .level = level };
+            *kap_alert_source_add(
+                o) = (struct kap_alert_source){ .rule = o->rule, .key = 1, .expires_ns = 1, .level = level };
         else
             note_group(ts, o, ev);
         kap_effects_changed(ts, effects, o);
@@ -259,6 +263,6 @@ void kap_sources_end(struct kap_topics *ts, struct kap_occurrence *o, struct kap
     for (size_t i = 0; i < o->nsources; i++) {
         const char *why = o->sources[i].is_latest || o->sources[i].event ? reason(ctx, &o->sources[i]) : NULL;
         if (why)
-            raise_end(ts, o, effects, kap_source_event(ts, o, &o->sources[i]), why);
+            raise_end(ts, o, effects, kap_alert_source_event(ts, o, &o->sources[i]), why);
     }
 }

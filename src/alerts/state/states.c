@@ -4,7 +4,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "base/small.h"
+#include "base/small_alloc.h"
 
 enum { SPARE_ROOM = 16 }; /* the next event may be slightly longer, as its numbers may have more digits */
 
@@ -55,9 +55,9 @@ void kap_state_put(struct kap_topic *t, struct kap_state *st)
             continue;
         t->by_level[old->level]--;
         st->end = old->end;
-        st->occurrence = old->occurrence;
-        if (st->occurrence)
-            st->occurrence->state = st;
+        st->active_alert = old->active_alert;
+        if (st->active_alert)
+            st->active_alert->state = st;
         kap_table_replace(&t->states, hash, old, st);
         kap_state_free(old);
         return;
@@ -67,7 +67,7 @@ void kap_state_put(struct kap_topic *t, struct kap_state *st)
 
 void kap_state_drop(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st)
 {
-    kap_occurrence_free(kap_row_detach(ts, st));
+    kap_active_alert_free(kap_row_detach(ts, st));
     kap_table_remove(&t->states, kap_str_hash(kap_state_id(st)), st);
     t->by_level[st->level]--;
     kap_state_free(st);
@@ -77,7 +77,7 @@ void kap_states_drop(struct kap_topics *ts, struct kap_topic *t)
 {
     struct kap_state *st;
     for (size_t i = 0; (st = kap_table_next(&t->states, &i));) {
-        kap_occurrence_free(kap_row_detach(ts, st));
+        kap_active_alert_free(kap_row_detach(ts, st));
         kap_state_free(st);
     }
     kap_table_done(&t->states);
@@ -113,7 +113,7 @@ struct kap_state *kap_state_replace(struct kap_topics *ts, struct kap_topic *t, 
     st->at_s = (uint32_t)(now_ns / KAP_S);
     if (!fits)
         kap_state_put(t, st);
-    kap_quiet_changed(ts);
+    kap_compaction_changed(ts);
     return st;
 }
 

@@ -19,33 +19,33 @@ bool kap_storm_applies(const struct kap_topics *ts, const struct kap_handler *h)
     return ts->opts.driver.storm && has_incidents(h);
 }
 
-const struct kap_alert_receipt *kap_storm_page(const struct kap_review *v, const struct kap_handler *h)
+const struct kap_nflog_entry *kap_storm_page(const struct kap_reconcile *v, const struct kap_handler *h)
 {
-    const struct kap_alert_receipt *r = kap_alert_receipt_find(v->o, h->name, h->destination.address);
-    const struct kap_occurrence *holder;
+    const struct kap_nflog_entry *r = kap_nflog_find(v->o, h->name, h->destination.address);
+    const struct kap_active_alert *holder;
     if (!v->storm.key || !has_incidents(h) || (r && r->is_open))
         return NULL;
     for (size_t at = 0; (holder = kap_table_match(&v->ts->table.holders, v->storm.key, &at));) {
-        r = holder->storm == v->storm.key ? kap_alert_receipt_find(holder, h->name, h->destination.address) : NULL;
+        r = holder->storm == v->storm.key ? kap_nflog_find(holder, h->name, h->destination.address) : NULL;
         if (r && r->is_open && r->level >= v->o->level && r->result != KAP_RESULT_REFUSED)
             return r;
     }
     return NULL;
 }
 
-bool kap_storm_keeps_page(struct kap_review *v, const struct kap_alert_receipt *r, const struct kap_handler *h)
+bool kap_storm_keeps_page(struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     const bool keeps = v->o->storm && v->storm.has_others && r->is_open && has_incidents(h);
     if (keeps)
-        kap_review_again(v, v->now_ns + POLL_NS);
+        kap_reconcile_again(v, v->now_ns + POLL_NS);
     return keeps;
 }
 
-static bool holds_page(const struct kap_review *v)
+static bool holds_page(const struct kap_reconcile *v)
 {
     bool holds = false;
-    for (size_t i = 0; i < v->o->nreceipts && !holds; i++) {
-        const struct kap_alert_receipt *r = &v->o->receipts[i];
+    for (size_t i = 0; i < v->o->nflog_count && !holds; i++) {
+        const struct kap_nflog_entry *r = &v->o->nflog[i];
         const struct kap_str id = kap_sym_str(r->handler);
         struct kap_handler *h = r->is_open && kap_is_contact(id) ? kap_topics_contact(v->ts, id) : NULL;
         holds = h && has_incidents(h);
@@ -54,7 +54,7 @@ static bool holds_page(const struct kap_review *v)
     return holds;
 }
 
-void kap_storm_review(struct kap_review *v, bool has_changed)
+void kap_storm_reconcile(struct kap_reconcile *v, bool has_changed)
 {
     const uint32_t key = v->storm.key && holds_page(v) ? v->storm.key : 0;
     if (v->o->storm && (has_changed || key != v->o->storm))
@@ -62,7 +62,7 @@ void kap_storm_review(struct kap_review *v, bool has_changed)
     v->o->storm = key;
 }
 
-void kap_storm_index(struct kap_topics *ts, struct kap_occurrence *o, uint32_t key)
+void kap_storm_index(struct kap_topics *ts, struct kap_active_alert *o, uint32_t key)
 {
     if (o->held_storm == key)
         return;

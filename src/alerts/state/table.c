@@ -1,13 +1,13 @@
 /* Entries of the log: events, the leader's notes, and the results of deliveries.
  *
  *   note   flags (enum note), the previous level for handlers, the level before, the level that was sent last; the rule and the
- *          leader's time if the event is new; the internal handlers that get it; the decisions (cells.c) if the row has cells */
+ *          leader's time if the event is new; the internal handlers that get it; the decisions (active_alert_codec.c) if the row has cells */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/encoding.h"
 #include "alerts/state/evaluators.h"
-#include "base/expect.h"
+#include "base/prefetch.h"
 #include "base/mem.h"
 
 enum note { IS_HELD = 1, HAS_CELLS = 2, IS_OUTDATED = 4, IS_ENDED_BY_TABLE = 8 };
@@ -49,7 +49,7 @@ static void add_handler(struct kap_decision *d, struct internals *in, struct kap
 }
 
 /* Events of `aggregate`, of other programs and of release 0.2.0 have no rule. */
-const struct kap_sym *kap_table_rule_of(const struct kap_topic *t, const struct kap_event *ev)
+const struct kap_sym *kap_alert_table_rule_of(const struct kap_topic *t, const struct kap_event *ev)
 {
     if (ev->rule)
         return ev->rule;
@@ -69,16 +69,16 @@ static struct kap_state *find_to_change(const struct kap_topic *t, struct kap_st
 {
     enum { LINE_BYTES = 64 };
     struct kap_state *st = kap_state_find(t, id);
-    const struct kap_occurrence *o = st ? st->occurrence : NULL;
+    const struct kap_active_alert *o = st ? st->active_alert : NULL;
     if (!o)
         return st;
     for (size_t at = 0; at < sizeof *o; at += LINE_BYTES)
-        kap_expect((const char *)o + at);
-    kap_expect(&o->is_pinned);
-    kap_expect(o->receipts);
-    kap_expect(o->sources);
-    kap_expect(o->next_ended);
-    kap_expect(o->prev_ended);
+        kap_prefetch((const char *)o + at);
+    kap_prefetch(&o->is_pinned);
+    kap_prefetch(o->nflog);
+    kap_prefetch(o->sources);
+    kap_prefetch(o->next_ended);
+    kap_prefetch(o->prev_ended);
     return st;
 }
 
@@ -95,7 +95,7 @@ struct applied {
 static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, struct kap_state *old,
                                 const struct kap_event *ev, int64_t wall_ns, int64_t now_ns)
 {
-    struct kap_occurrence *o = old ? old->occurrence : NULL;
+    struct kap_active_alert *o = old ? old->active_alert : NULL;
     const enum kap_level unknown = ev->published ? ev->previous : KAP_LEVEL_OK, level = o ? o->level : KAP_LEVEL_OK;
     struct applied a = { .before = old ? old->level : unknown, .sent = old ? old->sent : unknown, .was_open = level };
     if (!old && ev->quiet)
@@ -108,7 +108,7 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
     a.state = kap_state_replace(ts, t, old, ev, a.sent, now_ns);
     if (!o && ev->level == KAP_LEVEL_OK)
         return a;
-    o = kap_row_occurrence(ts, t, a.state, ev->rule);
+    o = kap_row_active_alert(ts, t, a.state, ev->rule);
     a.has_new_rule = o->rule != ev->rule;
     const bool has_rule = ev->from_labels || (kap_event_is_posted(ev) && kap_row_has_task_source(o));
     if (has_rule)
@@ -132,8 +132,8 @@ static bool is_outdated(struct kap_topics *ts, const struct kap_topic *t, const 
            !(kap_event_packed_run(kap_state_event(ts, t, st), &run) && kap_str_eq(run, ev->run));
 }
 
-bool kap_table_describe_change(struct kap_topics *ts, const struct kap_occurrence *o, struct kap_event *ev,
-                               struct kap_alert_change *ret)
+bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_event *ev,
+                                     struct kap_alert_change *ret)
 {
     if (!ts->opts.changes || o->is_published)
         return false;
@@ -145,13 +145,13 @@ bool kap_table_describe_change(struct kap_topics *ts, const struct kap_occurrenc
     kap_listed_alert_facts(&ret->alert, o);
     kap_listed_alert_describe(&ret->alert, ret->ev);
     ret->alert.former_topic = o->former_topic;
-    const struct kap_occurrence *other;
+    const struct kap_active_alert *other;
     for (size_t at = 0; ret->alert.ntopics < KAP_LISTED_TOPICS && (other = kap_row_next_of_alert(ts, o, &at));)
         if (other != o && (other->level != KAP_LEVEL_OK || other->marks.reached_ns[KAP_LEVEL_OK] >= o->marks.began_ns))
             ret->alert.topics[ret->alert.ntopics++] = other->topic->name;
     if (!o->acknowledged)
         return true;
-    const struct kap_acknowledged *a = o->acknowledged;
+    const struct kap_past_acknowledgement *a = o->acknowledged;
     char *texts = ret->texts = kap_alloc(a->by.n + a->note.n + 1);
     memcpy(texts, a->text, a->by.n + a->note.n);
     ret->alert.by = kap_strn(texts, a->by.n);
@@ -165,8 +165,8 @@ static void finish_event(struct kap_topics *ts, const struct applied *a, struct 
                          int64_t wall_ns)
 {
     struct kap_alert_change change;
-    struct kap_occurrence *o = a->state->occurrence;
-    const bool reports = a->has_changed && kap_table_describe_change(ts, o, ev, &change);
+    struct kap_active_alert *o = a->state->active_alert;
+    const bool reports = a->has_changed && kap_alert_table_describe_change(ts, o, ev, &change);
     if (o)
         kap_row_changed(ts, o);
     kap_rows_expire(ts, wall_ns);
@@ -181,7 +181,7 @@ static void finish_event(struct kap_topics *ts, const struct applied *a, struct 
 
 static void add_head(struct kap_buf *out, unsigned flags, const struct kap_event *ev, const struct kap_state *st)
 {
-    const char head[] = { (char)(flags | (st && st->occurrence ? HAS_CELLS : 0)),
+    const char head[] = { (char)(flags | (st && st->active_alert ? HAS_CELLS : 0)),
                           (char)(ev->previous | ev->before << 2 | (st ? st->sent : 0) << 4) };
     kap_buf_addn(out, head, sizeof head);
 }
@@ -191,11 +191,12 @@ static void add_decisions(struct kap_buf *out, const struct internals *in, const
     kap_add_u64(out, in->n);
     for (size_t i = 0; i < in->n; i++)
         add_sym(out, in->v[i]->name);
-    if (st && st->occurrence)
-        kap_decisions_encode(st->occurrence, out);
+    if (st && st->active_alert)
+        kap_decisions_encode(st->active_alert, out);
 }
 
-void kap_table_note_of_review(const struct kap_occurrence *o, const struct kap_effect *e, struct kap_buf *out)
+void kap_alert_table_note_of_reconcile(const struct kap_active_alert *o, const struct kap_effect *e,
+                                       struct kap_buf *out)
 {
     add_head(out, 0, e->ev, o->state);
     add_decisions(out, &(struct internals){ { e->internal }, e->internal != NULL }, o->state);
@@ -205,21 +206,21 @@ void kap_table_note_of_review(const struct kap_occurrence *o, const struct kap_e
 
 static void note_acknowledged(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
-    kap_occurrence_set_acknowledged(ctx, s->author, s->comment, s->created_ns);
+    kap_active_alert_set_acknowledged(ctx, s->author, s->comment, s->created_ns);
 }
 
-static void assume(struct kap_topics *ts, struct kap_occurrence *o, int64_t wall_ns)
+static void assume(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
 {
-    struct kap_review v = { .ts = ts, .o = o, .now_ns = wall_ns };
-    kap_owed_assume(&v);
-    kap_review_done(&v);
+    struct kap_reconcile v = { .ts = ts, .o = o, .now_ns = wall_ns };
+    kap_due_assume(&v);
+    kap_reconcile_done(&v);
     kap_row_wake(ts, o, 0);
 }
 
 /* Takes the lock. */
 static struct kap_topic *topic_with_handlers(struct kap_topics *ts, const struct kap_event *ev)
 {
-    const struct kap_table_driver *d = &ts->opts.driver;
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_for_event(ts, ev->topic);
     if (!d->recall || !kap_topic_lacks_script_for(t, ev))
@@ -261,25 +262,25 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
         kap_unlock(&ts->lock);
         return;
     }
-    if (old && old->occurrence && old->occurrence->is_assumed)
-        assume(ts, old->occurrence, e.wall_ns);
-    ev->rule = kap_table_rule_of(e.topic, ev);
+    if (old && old->active_alert && old->active_alert->is_assumed)
+        assume(ts, old->active_alert, e.wall_ns);
+    ev->rule = kap_alert_table_rule_of(e.topic, ev);
     const struct applied a = set_state(ts, e.topic, old, ev, e.wall_ns, now_ns);
-    e.o = a.state->occurrence;
+    e.o = a.state->active_alert;
     e.was_open = a.was_open;
     e.has_changed = a.has_changed;
-    e.holds = kap_owed_holds(ts, e.o, ev, e.wall_ns);
+    e.holds = kap_due_holds(ts, e.o, ev, e.wall_ns);
     ret->is_held = e.holds != 0;
     set_previous(&a, ev, ret->is_held);
     struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
-        if (is_news_for(&a, ev, h) && kap_owed_event(ts, &e, h))
+        if (is_news_for(&a, ev, h) && kap_due_event(ts, &e, h))
             add_handler(ret, &in, h);
     if (e.o && a.has_changed && e.o->level == KAP_LEVEL_OK)
-        (void)kap_owed_acknowledgement(ts, e.o, 0, note_acknowledged, e.o);
+        (void)kap_due_acknowledgement(ts, e.o, 0, note_acknowledged, e.o);
     if (e.o)
-        kap_owed_after_event(&e);
-    if (e.o && (e.needs_review || (a.was_open && a.has_new_rule) || (a.is_update && ev->level == KAP_LEVEL_OK)))
+        kap_due_after_event(&e);
+    if (e.o && (e.needs_reconcile || (a.was_open && a.has_new_rule) || (a.is_update && ev->level == KAP_LEVEL_OK)))
         kap_row_wake(ts, e.o, 0);
     if (ev->is_forced)
         a.state->end = (uint16_t)++ts->table.ends;
@@ -302,15 +303,15 @@ void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_d
     struct kap_state *st = kap_state_find(e.topic, ev->id);
     struct kap_handler *h;
     ret->n = ret->nin_order = 0;
-    e.o = st ? st->occurrence : NULL;
+    e.o = st ? st->active_alert : NULL;
     if (e.o && e.o->is_assumed)
         assume(ts, e.o, e.wall_ns);
     ev->before = ev->previous;
     ev->quiet &= ev->level == KAP_LEVEL_OK && !ev->recoverable;
-    e.holds = kap_owed_holds(ts, e.o, ev, e.wall_ns);
+    e.holds = kap_due_holds(ts, e.o, ev, e.wall_ns);
     ret->is_held = e.holds != 0;
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
-        if (!(ev->from_labels && ev->previous == ev->level) && kap_owed_repetition(ts, &e, h))
+        if (!(ev->from_labels && ev->previous == ev->level) && kap_due_repetition(ts, &e, h))
             add_handler(ret, &in, h);
     if (e.o) {
         kap_row_changed(ts, e.o);
@@ -339,8 +340,8 @@ void kap_topics_follow(struct kap_topics *ts, struct kap_event *ev, struct kap_s
         kap_unlock(&ts->lock);
         return;
     }
-    ev->rule = is_new ? get_sym(&r) : a.state->occurrence ? a.state->occurrence->rule : NULL;
-    ev->rule = kap_table_rule_of(t, ev);
+    ev->rule = is_new ? get_sym(&r) : a.state->active_alert ? a.state->active_alert->rule : NULL;
+    ev->rule = kap_alert_table_rule_of(t, ev);
     const int64_t wall_ns = is_new ? get_wall_time(&r) : kap_clock_wall(ts->opts.clock);
     if (is_new)
         a = set_state(ts, t, a.state, ev, wall_ns, now_ns);
@@ -353,7 +354,7 @@ void kap_topics_follow(struct kap_topics *ts, struct kap_event *ev, struct kap_s
             in.v[in.n++] = kap_handler_ref(h);
     }
     if (flags & HAS_CELLS)
-        kap_decisions_decode(kap_row_occurrence(ts, t, a.state, ev->rule), &r);
+        kap_decisions_decode(kap_row_active_alert(ts, t, a.state, ev->rule), &r);
     if (flags & IS_ENDED_BY_TABLE)
         a.state->end = (uint16_t)++ts->table.ends;
     finish_event(ts, &a, ev, flags & IS_HELD, wall_ns);
@@ -364,25 +365,25 @@ void kap_topics_follow(struct kap_topics *ts, struct kap_event *ev, struct kap_s
 
 #define FORMER_FORMAT "%.*s@%016llx"
 
-void kap_table_note_former(struct kap_topics *ts, const struct kap_alert_receipt *r, struct kap_buf *name)
+void kap_alert_table_note_former(struct kap_topics *ts, const struct kap_nflog_entry *r, struct kap_buf *name)
 {
     KAP_AUTO_BUF struct kap_buf own = { 0 };
     name = name ? name : &own;
     kap_buf_addf(name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)), (unsigned long long)r->destination.address);
     if (!r->destination.options || kap_map_get(ts->table.formers, kap_buf_str(name)))
         return;
-    struct kap_former *f = KAP_NEW(struct kap_former);
+    struct kap_former_destination *f = KAP_NEW(struct kap_former_destination);
     f->options = r->destination.options;
     (void)kap_map_put(ts->table.formers, kap_buf_str(name), f);
 }
 
 /* Of the receipts of a handler, one waits for the notification. That of a former address may have had one with the same tag. If
  * a later notification has replaced it, the newest receipt counts. The result of a group says nothing about another group. */
-static struct kap_alert_receipt *receipt_with(const struct kap_occurrence *o, const struct kap_notification_result *n)
+static struct kap_nflog_entry *receipt_with(const struct kap_active_alert *o, const struct kap_notification_result *n)
 {
-    struct kap_alert_receipt *found = NULL;
-    for (size_t i = 0; i < o->nreceipts; i++) {
-        struct kap_alert_receipt *r = &o->receipts[i];
+    struct kap_nflog_entry *found = NULL;
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        struct kap_nflog_entry *r = &o->nflog[i];
         KAP_AUTO_BUF struct kap_buf name = { 0 };
         if (n->group && n->group != r->destination.address)
             continue;
@@ -391,7 +392,7 @@ static struct kap_alert_receipt *receipt_with(const struct kap_occurrence *o, co
                          (unsigned long long)r->destination.address);
         if (!kap_str_eq(r->is_former ? kap_buf_str(&name) : kap_sym_str(r->handler), n->handler))
             continue;
-        if (r->delivery == n->tag && kap_alert_receipt_is_pending(r))
+        if (r->delivery == n->tag && kap_nflog_is_pending(r))
             return r;
         found = found && found->queued_ns > r->queued_ns ? found : r;
     }
@@ -399,13 +400,13 @@ static struct kap_alert_receipt *receipt_with(const struct kap_occurrence *o, co
 }
 
 /* True: the row has to be reviewed. */
-static bool note_result(struct kap_alert_receipt *r, const struct kap_notification_result *n)
+static bool note_result(struct kap_nflog_entry *r, const struct kap_notification_result *n)
 {
-    const bool is_latest = r->delivery == n->tag && kap_alert_receipt_is_pending(r);
+    const bool is_latest = r->delivery == n->tag && kap_nflog_is_pending(r);
     if (n->result == KAP_RESULT_SENT)
         r->doubtful = 0;
     else
-        kap_alert_receipt_add_levels(r, 1U << n->level);
+        kap_nflog_add_levels(r, 1U << n->level);
     if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !r->is_late))
         r->confirmed = n->level;
     if (!is_latest)
@@ -422,7 +423,7 @@ static bool note_result(struct kap_alert_receipt *r, const struct kap_notificati
 }
 
 /* The first success at a level is kept. A failure may be followed by a success. */
-static bool show_result(const struct kap_occurrence *o, struct kap_alert_receipt *r,
+static bool show_result(const struct kap_active_alert *o, struct kap_nflog_entry *r,
                         const struct kap_notification_result *n)
 {
     if (n->level != o->level || n->result == KAP_RESULT_NONE || r->shown == KAP_RESULT_SENT || r->shown == n->result)
@@ -437,15 +438,15 @@ bool kap_topics_result(struct kap_topics *ts, const struct kap_notification_resu
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, n->row.topic);
     const struct kap_state *st = t ? find_to_change(t, n->row.id) : NULL;
-    struct kap_occurrence *o = st ? st->occurrence : NULL;
-    struct kap_alert_receipt *r = o ? receipt_with(o, n) : NULL;
+    struct kap_active_alert *o = st ? st->active_alert : NULL;
+    struct kap_nflog_entry *r = o ? receipt_with(o, n) : NULL;
     const bool is_shown = r && show_result(o, r, n);
     if (t && kap_is_contact(n->handler))
         kap_escalation_note_attempt(ts, t, n);
     /* A failed attempt reaches followers only as a change of the row, and so changes nothing else. */
     if (r && (is_shown || n->result != KAP_RESULT_RETRYING)) {
-        const bool needs_review = note_result(r, n);
-        if (needs_review || (o->level == KAP_LEVEL_OK && r->is_open && r->destination.options))
+        const bool needs_reconcile = note_result(r, n);
+        if (needs_reconcile || (o->level == KAP_LEVEL_OK && r->is_open && r->destination.options))
             kap_row_wake(ts, o, 0);
         kap_row_changed(ts, o);
     }
@@ -457,22 +458,22 @@ bool kap_topics_has_sent_problem(struct kap_topics *ts, struct kap_row_name row,
 {
     bool found = false;
     kap_lock(&ts->lock);
-    const struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
-    for (size_t i = 0; o && i < o->nreceipts; i++)
-        found |= o->receipts[i].confirmed != KAP_LEVEL_OK && kap_str_eq(kap_sym_str(o->receipts[i].handler), handler);
+    const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
+    for (size_t i = 0; o && i < o->nflog_count; i++)
+        found |= o->nflog[i].confirmed != KAP_LEVEL_OK && kap_str_eq(kap_sym_str(o->nflog[i].handler), handler);
     kap_unlock(&ts->lock);
     return found;
 }
 
 /* The levels at which other alerts of the same task and event ID are open at the destination. */
-static unsigned find_shared_levels(const struct kap_topics *ts, const struct kap_occurrence *o,
+static unsigned find_shared_levels(const struct kap_topics *ts, const struct kap_active_alert *o,
                                    struct kap_destination to)
 {
     unsigned levels = 0;
-    const struct kap_occurrence *other;
+    const struct kap_active_alert *other;
     for (size_t at = 0; (other = kap_table_match(&ts->table.by_alert, o->alert, &at));)
-        for (size_t i = 0; other != o && other->alert == o->alert && i < other->nreceipts; i++)
-            if (other->receipts[i].destination.options == to.options && other->receipts[i].confirmed == other->level)
+        for (size_t i = 0; other != o && other->alert == o->alert && i < other->nflog_count; i++)
+            if (other->nflog[i].destination.options == to.options && other->nflog[i].confirmed == other->level)
                 levels |= 1U << other->level;
     return levels;
 }
@@ -486,10 +487,10 @@ unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_e
     if (!ts)
         return levels;
     kap_lock(&ts->lock);
-    const struct kap_occurrence *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_alert_receipt *r = o ? receipt_with(o, &n) : NULL;
-    if (r && (kap_alert_receipt_get_levels(r) || ev->level != KAP_LEVEL_OK))
-        levels = kap_alert_receipt_get_levels(r) & others & ~find_shared_levels(ts, o, r->destination);
+    const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
+    const struct kap_nflog_entry *r = o ? receipt_with(o, &n) : NULL;
+    if (r && (kap_nflog_get_levels(r) || ev->level != KAP_LEVEL_OK))
+        levels = kap_nflog_get_levels(r) & others & ~find_shared_levels(ts, o, r->destination);
     kap_unlock(&ts->lock);
     return levels;
 }

@@ -4,7 +4,7 @@
  * Only entries of the log change a row. The leader applies each event, decides who is sent it, and logs the decision.
  * Followers apply the event and that decision, without definitions and without a clock. The leader also *reviews* a row when
  * its timer is due or a definition has changed: it compares the row with what each destination was sent, and sends the
- * difference (owed.c). Every catch-up, repetition, step of an escalation and late end comes from there.
+ * difference (due_notifications.c). Every catch-up, repetition, step of an escalation and late end comes from there.
  * docs/internals/alerts.md lists what a member removes without an entry.
  *
  * The table does no I/O. The server, the backtest and the tests are drivers of it, each with its own clock.
@@ -12,7 +12,7 @@
 #ifndef KAP_ALERTS_STATE_TABLE_H
 #define KAP_ALERTS_STATE_TABLE_H
 
-#include "alerts/notify/steps.h"
+#include "alerts/notify/escalation_steps.h"
 #include "alerts/state/list.h"
 
 struct kap_topics;
@@ -43,7 +43,7 @@ struct kap_storm {   /* the alerts of one task in the incident of a location */
 };
 
 /* Each function may be NULL. A table without notify() is never reviewed. */
-struct kap_table_driver {
+struct kap_alert_table_driver {
     void *ctx;
     /* Each of these three is one entry of the log. notify(): the state of the ID goes to one handler, or, if `handler` is
      * empty, an internal one has got it. changed(): the row has changed or is gone. raise(): an event that the table has
@@ -103,16 +103,16 @@ unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_e
 /* ---- reviews and commands ---- */
 
 /* Reviews some of the rows that are due, if this member `decides`. Returns in how many nanoseconds to call it again;
- * INT64_MAX: after kap_table_driver.wake() or the next input. */
+ * INT64_MAX: after kap_alert_table_driver.wake() or the next input. */
 int64_t kap_topics_run(struct kap_topics *ts, bool decides);
 void kap_topics_follows(struct kap_topics *ts); /* another member leads, or none does */
 
 /* Commands, for kap_topics_execute() on the leader. Each is idempotent. Any thread. */
 /* The group of an alert node has got its first message in this run. The leader continues, moves or ends its rows. */
-void kap_command_continue(const struct kap_alert_of *who, struct kap_buf *out);
+void kap_command_continue(const struct kap_alert_lookup *who, struct kap_buf *out);
 /* A node has deleted the group, whose last event had that time of the data. */
-void kap_command_end_group(const struct kap_alert_of *who, int64_t last_ns, struct kap_buf *out);
-/* Ends the occurrence that had begun by `seen_ns` (struct kap_alert_marks). */
+void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, struct kap_buf *out);
+/* Ends the occurrence that had begun by `seen_ns` (struct kap_alert_timestamps). */
 void kap_command_end(struct kap_row_name row, int64_t seen_ns, struct kap_str by, struct kap_buf *out);
 void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation *from, struct kap_buf *out);
 /* Another program has posted the alert, which fires until `ends_ns` unless it is repeated. */
@@ -164,11 +164,11 @@ bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, i
 /* The state with which the group of an alert node begins: that of the same group of the task in the node's anonymous topic,
  * else in the named one, else in that of another node of an earlier run, as the numbers of nodes may have changed. *ret has
  * no strings. *ret_continues: the leader needs kap_command_continue(). */
-bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, struct kap_event_state *ret,
+bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_event_state *ret,
                         bool *ret_continues);
 /* The time of the latest event of the group's alerts that are open since an earlier run, and that the node has not
  * continued yet. INT64_MIN: there are none. */
-int64_t kap_topics_awaiting_group(struct kap_topics *ts, const struct kap_alert_of *who);
+int64_t kap_topics_awaiting_group(struct kap_topics *ts, const struct kap_alert_lookup *who);
 /* Counts the alerts that the table has ended, and not their nodes. A node then compares its levels with the table. */
 const _Atomic uint32_t *kap_topics_ends(const struct kap_topics *ts);
 bool kap_topics_is_inhibited(struct kap_topics *ts, const struct kap_event *ev);
@@ -176,8 +176,8 @@ enum kap_level kap_topics_level(struct kap_topics *ts, struct kap_row_name row);
 /* Calls fn with each open alert of the topic that was sent to the handler with these options. fn must not call the registry. */
 void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const void *options,
                           void (*fn)(void *ctx, const struct kap_event *ev), void *ctx);
-bool kap_topics_marks(struct kap_topics *ts, struct kap_row_name row,
-                      struct kap_alert_marks *ret); /* false: it has none */
+bool kap_topics_alert_timestamps(struct kap_topics *ts, struct kap_row_name row,
+                                 struct kap_alert_timestamps *ret); /* false: it has none */
 /* Whether the silence lasted until its alerts are OK, and the table shows that all of them have been. */
 bool kap_topics_have_ended(struct kap_topics *ts, const struct kap_silence *s);
 
@@ -190,13 +190,14 @@ struct kap_next_step {
 void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_escalation *e,
                                void (*fn)(void *ctx, const struct kap_next_step *s), void *ctx);
 
-struct kap_unreached { /* open alerts that did not get where they should */
+struct kap_unreached_alerts { /* open alerts that did not get where they should */
     enum { KAP_UNREACHED_REFUSED, KAP_UNREACHED_PEOPLE, KAP_UNREACHED_NO_SCHEDULE, KAP_UNREACHED_UNMATCHED } why;
     struct kap_str topic, name; /* of the handler or the schedule */
     struct kap_str id;          /* one of the alerts */
     size_t n;
 };
-void kap_unreached_text(const struct kap_unreached *u, struct kap_buf *out); /* one sentence for an operator */
-void kap_topics_each_unreached(struct kap_topics *ts, void (*fn)(void *ctx, const struct kap_unreached *u), void *ctx);
+void kap_unreached_text(const struct kap_unreached_alerts *u, struct kap_buf *out); /* one sentence for an operator */
+void kap_topics_each_unreached(struct kap_topics *ts, void (*fn)(void *ctx, const struct kap_unreached_alerts *u),
+                               void *ctx);
 
 #endif

@@ -99,7 +99,7 @@ static bool set_facts(struct kap_task_rules *t, struct kap_task_facts facts, int
 
 static bool refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes, int64_t wall_ns)
 {
-    const struct kap_table_driver *d = &ts->opts.driver;
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
     struct kap_task_facts facts;
     if (!d->task || !d->task(d->ctx, task, &facts))
         return false;
@@ -120,13 +120,13 @@ static bool refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes
     return true;
 }
 
-static void review_rows(struct kap_topics *ts, const struct kap_map *tasks)
+static void reconcile_rows(struct kap_topics *ts, const struct kap_map *tasks)
 {
-    struct kap_occurrence *o;
+    struct kap_active_alert *o;
     kap_lock(&ts->lock);
     for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));)
         for (size_t k = 0; k < o->nsources; k++) {
-            struct kap_source *s = &o->sources[k];
+            struct kap_alert_source *s = &o->sources[k];
             if (s->expires_ns || !kap_map_get(tasks, kap_rule_read(s->rule).task))
                 continue;
             kap_inhibitor_count(ts, s, true);
@@ -142,7 +142,7 @@ void kap_tasks_refresh(struct kap_topics *ts, struct kap_str task, bool needs_no
         return;
     struct kap_map *one = kap_map_new();
     (void)kap_map_put(one, task, ts);
-    review_rows(ts, one);
+    reconcile_rows(ts, one);
     kap_map_free(one);
 }
 
@@ -154,7 +154,7 @@ static bool is_over(const struct kap_task_rules *t, int64_t wall_ns)
 
 static bool has_rows(const struct kap_topics *ts, struct kap_str task)
 {
-    const struct kap_occurrence *o;
+    const struct kap_active_alert *o;
     for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));)
         for (size_t k = 0; k < o->nsources; k++)
             if (!o->sources[k].expires_ns && kap_str_eq(kap_rule_read(o->sources[k].rule).task, task))
@@ -196,7 +196,7 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
         forget_unused(ts, task, wall_ns);
     }
     if (kap_map_len(changed))
-        review_rows(ts, changed);
+        reconcile_rows(ts, changed);
     kap_map_free(changed);
     return wall_ns + POLL_NS;
 }
@@ -215,7 +215,8 @@ static const char *reason_of_run(const struct kap_task_rules *t, const struct ka
 }
 
 /* A task that is renamed is deleted, and a newer one reports the same event ID. */
-static bool is_succeeded(const struct kap_topics *ts, const struct kap_occurrence *o, const struct kap_source *s)
+static bool is_succeeded(const struct kap_topics *ts, const struct kap_active_alert *o,
+                         const struct kap_alert_source *s)
 {
     const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(o->rule);
     const struct kap_task_rules *t = s->expires_ns || s->is_latest ? NULL : kap_task_rules_of(ts, was.task);
@@ -224,14 +225,14 @@ static bool is_succeeded(const struct kap_topics *ts, const struct kap_occurrenc
 }
 
 struct orphans {
-    struct kap_review *v;
+    struct kap_reconcile *v;
     char reason[256];
 };
 
-static const char *reason_to_end(void *ctx, const struct kap_source *s)
+static const char *reason_to_end(void *ctx, const struct kap_alert_source *s)
 {
     struct orphans *all = ctx;
-    struct kap_review *v = all->v;
+    struct kap_reconcile *v = all->v;
     const struct kap_alert_rule rule = kap_rule_read(s->rule);
     const struct kap_task_rules *t = s->expires_ns ? NULL : kap_task_rules_of(v->ts, rule.task);
     int64_t at_ns = s->expires_ns && s->level != KAP_LEVEL_OK ? s->expires_ns : INT64_MAX;
@@ -245,15 +246,15 @@ static const char *reason_to_end(void *ctx, const struct kap_source *s)
         snprintf(all->reason, sizeof all->reason, "the task %.*s %s", KAP_STR_ARG(rule.task), reason_of_run(t, &rule));
     }
     if (at_ns > v->now_ns)
-        kap_review_again(v, at_ns);
+        kap_reconcile_again(v, at_ns);
     return at_ns <= v->now_ns ? all->reason : NULL;
 }
 
-void kap_tasks_review(struct kap_review *v)
+void kap_tasks_reconcile(struct kap_reconcile *v)
 {
     /* A source without its event ends without a recovery, which would be wrong while its successor has the problem. */
     for (size_t i = 0; i < v->o->nsources; i++)
         if (is_succeeded(v->ts, v->o, &v->o->sources[i]))
-            kap_source_forget_event(&v->o->sources[i]);
+            kap_alert_source_forget_event(&v->o->sources[i]);
     kap_sources_end(v->ts, v->o, v->effects, reason_to_end, &(struct orphans){ .v = v });
 }

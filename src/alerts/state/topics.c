@@ -66,7 +66,7 @@ void kap_topics_free(struct kap_topics *ts)
     kap_free((void *)ts->waiting);
     kap_retired_free(&ts->retired);
     kap_buf_done(&ts->packed);
-    kap_quiet_done(&ts->quiet);
+    kap_compaction_done(&ts->quiet);
     kap_mutex_destroy(&ts->lock);
     kap_free(ts);
 }
@@ -327,7 +327,7 @@ int64_t kap_topics_tick(struct kap_topics *ts, int64_t now_ns)
     kap_lock(&ts->lock);
     each_waiting(ts, take_due, &d);
     kap_retired_tick(&ts->retired, now_ns, all_delivered, note_removed, &handlers);
-    kap_quiet_tick(ts, now_ns, &gone);
+    kap_compaction_tick(ts, now_ns, &gone);
     drop_emptied(ts, &gone);
     kap_unlock(&ts->lock);
     report_forgotten(ts, &gone);
@@ -452,7 +452,7 @@ void kap_topics_delete_of_task(struct kap_topics *ts, struct kap_str task, int64
 
 static void send_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
 {
-    const struct kap_table_driver *d = &ts->opts.driver;
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_forget_task(task, last_run_ns, &command);
     if (d->command)

@@ -45,7 +45,7 @@ struct kap_topics_options {
      * locks. */
     void (*foreseen)(void *env_ctx, struct kap_str topic, const struct kap_handler *h, const char *why);
     const struct kap_clock *clock; /* NULL: the system's */
-    struct kap_table_driver driver;
+    struct kap_alert_table_driver driver;
     struct kap_silences *silences;     /* borrowed; NULL: there are none */
     struct kap_alert_changes *changes; /* gets the changes of levels; borrowed; may be NULL */
 };
@@ -122,7 +122,7 @@ enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_h
                                        struct kap_error *err);
 /* False: there is no such handler. */
 bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
-/* A reference to the instance, for delivery: a contact, the defined handler, a retired one (alerts/notify/retired.h), or
+/* A reference to the instance, for delivery: a contact, the defined handler, a retired one (alerts/notify/retired_handlers.h), or
  * a former destination that is owed an end. NULL: there is none. */
 struct kap_handler *kap_topics_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
 /* Whether the handler `id` has the destination of `former`, which was removed and still makes its pending deliveries. */

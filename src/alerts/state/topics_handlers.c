@@ -28,13 +28,13 @@ bool kap_topic_matches_event(const struct kap_topic *t, struct kap_handler *h, c
 /* --- definitions --- */
 
 /* A handler that is replaced still sends the events that it has collected. */
-static void release_defined(struct kap_defined *d)
+static void release_defined(struct kap_defined_handler *d)
 {
     kap_handler_spec_done(&d->spec);
     kap_handler_unref(d->handler);
 }
 
-void kap_defined_done(struct kap_defined *d)
+void kap_defined_done(struct kap_defined_handler *d)
 {
     d->handler->tick_ns = 0;
     release_defined(d);
@@ -113,9 +113,9 @@ static struct kap_handler_spec copy_spec(const struct kap_handler_spec *s)
     };
 }
 
-void kap_topics_foresee(const struct kap_topics *ts, struct kap_str topic, const struct kap_handler *h)
+void kap_topics_precheck(const struct kap_topics *ts, struct kap_str topic, const struct kap_handler *h)
 {
-    const char *why = h->type->foresee && ts->opts.foreseen ? h->type->foresee(h->options, NULL) : NULL;
+    const char *why = h->type->precheck && ts->opts.foreseen ? h->type->precheck(h->options, NULL) : NULL;
     if (why)
         ts->opts.foreseen(ts->opts.env_ctx, topic, h, why);
 }
@@ -125,8 +125,8 @@ enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_h
 {
     struct kap_handler *h;
     KAP_TRY(instance(ts, spec, &h, err));
-    kap_topics_foresee(ts, kap_str(spec->topic), h);
-    const struct kap_defined d = { .spec = copy_spec(spec), .handler = h };
+    kap_topics_precheck(ts, kap_str(spec->topic), h);
+    const struct kap_defined_handler d = { .spec = copy_spec(spec), .handler = h };
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_make(ts, kap_str(spec->topic));
     t->shown |= !kap_topic_is_anonymous(kap_str(spec->topic));
@@ -143,7 +143,7 @@ enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_h
     }
     t->defined[at] = d;
     kap_unlock(&ts->lock);
-    kap_table_call_driver(ts);
+    kap_alert_table_call_driver(ts);
     return KAP_OK;
 }
 
@@ -161,7 +161,7 @@ bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, stru
         memmove(t->defined + at, t->defined + at + 1, (t->ndefined - at) * sizeof *t->defined);
     }
     kap_unlock(&ts->lock);
-    kap_table_call_driver(ts);
+    kap_alert_table_call_driver(ts);
     return found;
 }
 
@@ -193,7 +193,7 @@ struct kap_handler *kap_topics_contact(struct kap_topics *ts, struct kap_str id)
 /* With the lock held. */
 static struct kap_handler *former_handler(struct kap_topics *ts, struct kap_str id)
 {
-    struct kap_former *f = kap_map_get(ts->table.formers, id);
+    struct kap_former_destination *f = kap_map_get(ts->table.formers, id);
     if (!f || f->handler)
         return f ? kap_handler_ref(f->handler) : NULL;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();

@@ -90,7 +90,7 @@ static enum kap_status make_all(struct kap_topics *ts, struct kap_str topic, con
 {
     enum kap_status status = add_inlines(ts, node, ret, err);
     for (size_t i = 0; status == KAP_OK && i < ret->n; i++)
-        kap_topics_foresee(ts, topic, ret->v[i]);
+        kap_topics_precheck(ts, topic, ret->v[i]);
     if (status == KAP_OK)
         status = add_globals(ts, node, ret, err);
     if (status != KAP_OK)
@@ -129,7 +129,7 @@ enum kap_status kap_topics_open(struct kap_topics *ts, struct kap_str topic, con
     t->closed = false;
     t->recalled_ns = 0;
     kap_unlock(&ts->lock);
-    kap_table_call_driver(ts);
+    kap_alert_table_call_driver(ts);
     return KAP_OK;
 }
 

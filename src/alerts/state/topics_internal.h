@@ -1,10 +1,10 @@
-/* What the files of the registry share: topics.c has the topics, topics_handlers.c their defined handlers, states.c and quiet.c the states of event
+/* What the files of the registry share: topics.c has the topics, topics_handlers.c their defined handlers, states.c and compaction.c the states of event
  * IDs, topics_inline.c the handlers of scripts, topics_json.c the responses of the API. */
 #ifndef KAP_ALERTS_STATE_TOPICS_INTERNAL_H
 #define KAP_ALERTS_STATE_TOPICS_INTERNAL_H
 
-#include "alerts/state/occurrence.h"
-#include "alerts/notify/retired.h"
+#include "alerts/state/active_alert.h"
+#include "alerts/notify/retired_handlers.h"
 #include "alerts/state/topics.h"
 #include "base/heap.h"
 #include "base/map.h"
@@ -13,18 +13,18 @@
 
 struct kap_state { /* of one event ID; followed by the ID and its latest event in binary form */
     int64_t time_ns;
-    struct kap_occurrence *occurrence; /* owned; NULL: it has none */
-    uint32_t at_s;                     /* when it was set, by the clock of kap_topics_tick() */
+    struct kap_active_alert *active_alert; /* owned; NULL: it has none */
+    uint32_t at_s;                         /* when it was set, by the clock of kap_topics_tick() */
     uint32_t id_n, n;
     uint32_t room;                      /* bytes reserved for the event */
     enum kap_level level : 2, sent : 2; /* the present level; that of the latest event that was not held back */
     unsigned pattern : 4; /* number of a pattern of the topic, from 1; 0: none, the event is stored as a whole */
-    bool fresh : 1;       /* changed since the last check (quiet.c) */
+    bool fresh : 1;       /* changed since the last check (compaction.c) */
     uint16_t end;         /* kap_topics_ends() after the table has last ended its alert; it wraps around */
     char bytes[];
 };
 
-struct kap_defined { /* a handler with its definition */
+struct kap_defined_handler { /* a handler with its definition */
     struct kap_handler_spec spec;
     struct kap_handler *handler;
 };
@@ -42,7 +42,7 @@ struct kap_topic {
     struct kap_state *
         *patterns; /* that other states are stored as differences from, up to PATTERNS; NULL before the first */
     size_t npatterns;
-    struct kap_defined *defined; /* in byte order of IDs */
+    struct kap_defined_handler *defined; /* in byte order of IDs */
     size_t ndefined, cap;
     struct kap_handler **inlines; /* in order of the script */
     size_t ninlines;
@@ -51,23 +51,23 @@ struct kap_topic {
     const struct kap_sym *named; /* of an anonymous topic: the named topic of its node; NULL: none, or not known */
 };
 
-struct kap_quiet {                      /* see quiet.c */
+struct kap_compaction {                 /* see compaction.c */
     struct kap_buf event, packed, like; /* scratch */
     size_t topic, state;                /* the next ones to be checked */
     int rounds;                         /* rounds through all states that are still to be done */
     int64_t now_ns, next_ns, round_began_ns;
 };
 
-struct kap_former { /* a destination that no handler has any more */
+struct kap_former_destination { /* a destination that no handler has any more */
     const struct kap_sym *options;
     struct kap_handler *handler; /* NULL: it was not needed yet */
 };
 
 struct kap_alert_table { /* see table_internal.h */
-    /* struct kap_occurrence by task and event ID, by the keys of their sources, and those with pinned destinations by event ID */
+    /* struct kap_active_alert by task and event ID, by the keys of their sources, and those with pinned destinations by event ID */
     struct kap_table by_alert, by_source, pinned;
     struct kap_table holders; /* those with the page of a storm, by its key */
-    struct kap_occurrence *ended, *last_ended;
+    struct kap_active_alert *ended, *last_ended;
     size_t nended, nopen;
     uint64_t revision;                 /* changes with each row */
     _Atomic uint32_t ends;             /* see kap_topics_ends() */
@@ -78,7 +78,7 @@ struct kap_alert_table { /* see table_internal.h */
     struct kap_inhibit *inhibits;      /* the different ones that open alerts have had */
     size_t ninhibits, inhibits_cap;
     struct kap_map *inhibitions; /* the indexes of inhibitions.c by ID */
-    struct kap_map *formers;     /* struct kap_former by "HANDLER@ADDRESS" */
+    struct kap_map *formers;     /* struct kap_former_destination by "HANDLER@ADDRESS" */
     struct kap_map *steps;       /* struct kap_steps by schedule */
     uint64_t steps_revision;
     /* of the leader */
@@ -103,7 +103,7 @@ struct kap_topics {
     kap_mutex lock; /* all below */
     struct kap_map *topics;
     struct kap_buf packed; /* scratch */
-    struct kap_quiet quiet;
+    struct kap_compaction quiet;
     struct kap_handler **waiting; /* with collected events that they still have to send, also if they were replaced */
     size_t nwaiting, waiting_cap;
     struct kap_retired retired;
@@ -132,21 +132,21 @@ struct kap_state *kap_state_set(struct kap_topics *ts, struct kap_topic *t, cons
 
 /* rows.c */
 void kap_alert_table_init(struct kap_topics *ts);
-void kap_alert_table_free(struct kap_topics *ts);                                   /* after the states */
-struct kap_occurrence *kap_row_detach(struct kap_topics *ts, struct kap_state *st); /* owned; NULL: it has none */
+void kap_alert_table_free(struct kap_topics *ts);                                     /* after the states */
+struct kap_active_alert *kap_row_detach(struct kap_topics *ts, struct kap_state *st); /* owned; NULL: it has none */
 
-/* review.c */
+/* reconcile.c */
 void kap_topic_changed(struct kap_topics *ts, struct kap_topic *t); /* its handlers have */
-void kap_table_call_driver(struct kap_topics *ts);                  /* without the lock */
+void kap_alert_table_call_driver(struct kap_topics *ts);            /* without the lock */
 
-/* quiet.c */
+/* compaction.c */
 struct kap_str kap_state_event(struct kap_topics *ts, const struct kap_topic *t,
                                const struct kap_state *st); /* in binary form; until the next call */
 struct kap_state *kap_state_copy(struct kap_topics *ts, const struct kap_topic *t,
                                  const struct kap_state *st); /* with the whole event; owned */
-void kap_quiet_changed(struct kap_topics *ts);
-void kap_quiet_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgotten *gone);
-void kap_quiet_done(struct kap_quiet *q);
+void kap_compaction_changed(struct kap_topics *ts);
+void kap_compaction_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgotten *gone);
+void kap_compaction_done(struct kap_compaction *q);
 
 /* topics_handlers.c */
 const struct kap_handler_type *kap_topics_type(const struct kap_topics *ts, const char *kind); /* NULL: there is none */
@@ -158,9 +158,9 @@ static inline struct kap_handler *kap_topic_handler_at(const struct kap_topic *t
 struct kap_handler *kap_topic_handler(const struct kap_topic *t, const struct kap_sym *id); /* NULL: there is none */
 struct kap_handler *kap_topics_contact(struct kap_topics *ts, struct kap_str id); /* a reference; NULL: there is none */
 bool kap_topic_matches_event(const struct kap_topic *t, struct kap_handler *h, const struct kap_event *ev);
-void kap_defined_done(struct kap_defined *d);
+void kap_defined_done(struct kap_defined_handler *d);
 /* Reports a handler whose events cannot be delivered. Without the lock. */
-void kap_topics_foresee(const struct kap_topics *ts, struct kap_str topic, const struct kap_handler *h);
+void kap_topics_precheck(const struct kap_topics *ts, struct kap_str topic, const struct kap_handler *h);
 
 /* routing.c. These functions do not change the state of match expressions. */
 bool kap_topic_needs_fallback(const struct kap_topic *t, const struct kap_event *ev);
@@ -168,7 +168,7 @@ bool kap_topic_needs_fallback(const struct kap_topic *t, const struct kap_event 
 bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_handler *h, const char *match,
                                 const struct kap_event *ev, struct kap_buf *out);
 /* Whether the open row needs somebody's attention, and no handler in any topic of its alert matches it. */
-bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_occurrence *o, int64_t wall_ns);
+bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns);
 
 /* topics_inline.c: whether the handlers that a script has in that run are missing. `t` is an anonymous topic, or any. */
 bool kap_topic_lacks_script(const struct kap_topic *t, struct kap_str run);

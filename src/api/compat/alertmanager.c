@@ -133,8 +133,8 @@ static void add_silencer(void *ctx, const struct kap_silence *s)
 static size_t silencers(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
     struct silencers found = { .j = j };
-    struct kap_alert_marks marks;
-    (void)kap_topics_marks(q->api->topics, (struct kap_row_name){ ev->topic, ev->id }, &marks);
+    struct kap_alert_timestamps marks;
+    (void)kap_topics_alert_timestamps(q->api->topics, (struct kap_row_name){ ev->topic, ev->id }, &marks);
     kap_silences_holding(kap_stored_silences_registry(q->api->silences), ev, &marks, q->now_ns, add_silencer, &found);
     return found.n;
 }

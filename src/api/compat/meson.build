@@ -2,7 +2,7 @@ sources += files(
     'alertmanager.c',
     'alertmanager_alerts.c',
     'alertmanager_posted.c',
-    'alertmanager_silence_make.c',
+    'alertmanager_silence_edit.c',
     'alertmanager_silences.c',
     'alertmanager_status.c',
     'influxdb.c',

@@ -10,7 +10,7 @@
 #include "stream/engine/engine.h"
 #include "stream/nodes/query_prom.h"
 #include "stream/nodes/rule.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "tasks/task.h"
 
 /* --- alerts --- */
@@ -77,7 +77,7 @@ static void write_instance(void *instances, const struct kap_rule_instance *a)
 }
 
 /* Calls fn on the worker of a task that runs here and has a rule node. The workers of other tasks are not waited for. */
-static bool visit_replica(const struct kap_api *api, struct kap_str task, void (*fn)(struct kap_shard *s, void *ctx),
+static bool visit_replica(const struct kap_api *api, struct kap_str task, void (*fn)(struct kap_instance *s, void *ctx),
                           void *ctx)
 {
     struct kap_task_stats stats;
@@ -98,7 +98,7 @@ struct alerts {
     struct kap_map *listed; /* tasks whose replicas have listed their alerts */
 };
 
-static void write_instances(struct kap_shard *s, void *j)
+static void write_instances(struct kap_instance *s, void *j)
 {
     for (size_t i = 0; i < s->n; i++)
         if (s->nodes[i].gn->type == &kap_node_rule)
@@ -260,7 +260,7 @@ static void write_rule(const struct rules *r, const struct kap_graph_node *node,
     kap_json_object_end(j);
 }
 
-static void write_running_rules(struct kap_shard *s, void *rules)
+static void write_running_rules(struct kap_instance *s, void *rules)
 {
     for (size_t i = 0; i < s->n; i++)
         if (s->nodes[i].gn->type == &kap_node_rule)

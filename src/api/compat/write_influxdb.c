@@ -78,7 +78,7 @@ static void serve_v2(void *ctx, struct kap_request *rq)
         refuse_v2(ctx, rq, &w, 400, "precision must be ns, us, ms or s");
     else
         kap_api_write(ctx, rq, &w,
-                      &(struct kap_write_answers){ .refused = refuse_v2, .taken_partly = answer_partly_v2 });
+                      &(struct kap_write_responses){ .refused = refuse_v2, .taken_partly = answer_partly_v2 });
 }
 
 /* --- version 3 --- */
@@ -172,7 +172,7 @@ static void serve_v3(void *ctx, struct kap_request *rq)
     if (w.precision.n == 0)
         refuse_v3(ctx, rq, &w, 400, "precision must be auto, nanosecond, microsecond, millisecond or second");
     else
-        kap_api_write(ctx, rq, &w, &(struct kap_write_answers){ refuse_v3, NULL, answer_partly_v3, bad });
+        kap_api_write(ctx, rq, &w, &(struct kap_write_responses){ refuse_v3, NULL, answer_partly_v3, bad });
 }
 
 const struct kap_route kap_routes_write_influxdb[] = {

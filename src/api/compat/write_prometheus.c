@@ -103,7 +103,7 @@ static void write_any(const struct kap_api *api, struct kap_request *rq, struct 
         return;
     }
     kap_api_write(api, rq, w,
-                  &(struct kap_write_answers){
+                  &(struct kap_write_responses){
                       .refused = refuse, .taken = confirm, .taken_partly = answer_partly, .ctx = written });
 }
 

@@ -1,5 +1,5 @@
 /* /activity: what tasks do, the noisiest first, and which of them need a look. */
-#include "api/v1/activity_known.h"
+#include "api/v1/cluster_activity.h"
 #include "api/console/alert_select.h"
 #include "api/v1/resource.h"
 
@@ -25,7 +25,7 @@ struct row {
     bool enabled, runs;
     int64_t modified_ns, last_enabled_ns;
     struct kap_task_activity activity;
-    struct kap_task_known known;
+    struct kap_task_cluster_facts known;
     uint32_t days[KAP_HISTORY_DAYS]; /* today at the end */
     uint32_t alerts, ended, brief, messages;
     size_t open[KAP_LEVEL_CRITICAL + 1];

@@ -3,7 +3,7 @@
 #include "api/v1/resource.h"
 
 #include "alerts/state/topics.h"
-#include "api/v1/segments.h"
+#include "api/v1/path_segments.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
 

@@ -46,7 +46,7 @@ bool kap_changes_wanted(const struct kap_changes *c)
     return c && c->nreaders > 0;
 }
 
-void kap_changes_add(struct kap_changes *c, enum kap_change what, struct kap_str entry)
+void kap_changes_add(struct kap_changes *c, enum kap_change_kind what, struct kap_str entry)
 {
     if (!kap_changes_wanted(c))
         return;

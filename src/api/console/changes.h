@@ -14,6 +14,6 @@ void kap_changes_free(struct kap_changes *c); /* NULL is fine; after the server 
 /* Are there readers? If not, changes need not be described. */
 bool kap_changes_wanted(const struct kap_changes *c);
 /* `entry`: an object or a text in JSON, in one line, that says what has changed; of members: nothing. */
-void kap_changes_add(struct kap_changes *c, enum kap_change what, struct kap_str entry);
+void kap_changes_add(struct kap_changes *c, enum kap_change_kind what, struct kap_str entry);
 
 #endif

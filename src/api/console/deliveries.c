@@ -1,7 +1,7 @@
 /* /alerts/deliveries: what is on its way to handlers, and what became of the rest. /alerts/handlers: how each of them does. Every member has its
  * own, and any of them answers for all. */
-#include "api/v1/ask.h"
-#include "api/v1/gather.h"
+#include "api/v1/fan_out.h"
+#include "api/v1/merged_list.h"
 #include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 #include "api/console/sent_texts.h"
@@ -221,15 +221,15 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     struct kap_history_query q = { .event = kap_request_query(rq, "event"),
                                    .handler = kap_request_query(rq, "handler"),
                                    .topic = kap_request_query(rq, "topic") };
-    struct kap_gather g = { .list = "deliveries", .time = "ended" };
+    struct kap_merged_list g = { .list = "deliveries", .time = "ended" };
     struct listing l = { .result = kap_request_query(rq, "result") };
     kap_uuid cluster;
     bool done, body;
-    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_gather_page(rq, KAP_HISTORY_PAGE, &g) ||
+    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_merged_list_page(rq, KAP_HISTORY_PAGE, &g) ||
         !kap_query_word(rq, "done", "false", "true", &done) || !kap_query_word(rq, "body", "false", "true", &body))
         return;
     kap_cluster_get_ids(api->cluster, cluster, l.self);
-    kap_gather_absent(api, rq, &q);
+    kap_merged_list_absent(api, rq, &q);
     struct kap_json_tree tree;
     l.most = g.offset + g.limit;
     l.letters = dead_letters(api);
@@ -247,7 +247,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
         add_under_way(api, &q, &l, answer);
     if (body)
         kap_sent_texts_add(api, &q, json_object_get(answer, "deliveries"));
-    kap_gather(api, rq, &g, answer);
+    kap_merged_list(api, rq, &g, answer);
     if (kap_request_is_reader(rq))
         kap_sent_texts_remove(json_object_get(answer, "deliveries"));
     kap_reply_tree(rq, answer);
@@ -404,7 +404,7 @@ static void add_absent_members(const struct kap_api *api, struct kap_request *rq
     kap_uuid cluster;
     void *one;
     kap_cluster_get_ids(api->cluster, cluster, all.self);
-    kap_gather_absent(api, rq, &q);
+    kap_merged_list_absent(api, rq, &q);
     if (kap_cluster_is_initialized(api->cluster))
         kap_history_read(api->history, &q, &all, NULL, count_absent_delivery);
     for (size_t i = 0; kap_map_next(all.handlers, &i, NULL, &one);)
@@ -471,8 +471,8 @@ static void list_handlers(void *ctx, struct kap_request *rq)
     kap_topics_each_handler(api->topics, add_defined, &h);
     kap_history_each_handler(api->history, add_fare, &h);
     kap_alerts_each_stuck_handler(api->alerts, add_waiting, &h);
-    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(api, rq, KAP_STR(KAP_HTTP_BASE "/alerts/handlers"),
-                                                                    KAP_STR(""));
+    KAP_AUTO_RESPONSES struct kap_member_responses others = kap_fan_out(
+        api, rq, KAP_STR(KAP_HTTP_BASE "/alerts/handlers"), KAP_STR(""));
     for (size_t i = 0; i < others.n; i++)
         add_others(&h, others.v[i].json);
     add_absent_members(api, rq, &h);

@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "cluster/input/writes.h"
-#include "stream/nodes/cautions.h"
+#include "stream/nodes/missing_data_warnings.h"
 #include "stream/nodes/from.h"
 
 enum { WARNINGS_MAX = 20 };
@@ -64,7 +64,7 @@ static void warn_of_policy(void *ctx, struct kap_str db, struct kap_str rp, stru
     warn(w, line);
 }
 
-static void warn_of_copies(struct warnings *w, struct kap_order *order)
+static void warn_of_copies(struct warnings *w, struct kap_cluster_input *order)
 {
     const struct kap_graph *g = w->graph;
     for (size_t i = 0; g->n && g->nodes[0]->type == &kap_node_stream && i < g->ndbrps; i++) {
@@ -72,7 +72,7 @@ static void warn_of_copies(struct warnings *w, struct kap_order *order)
         size_t first = 0;
         while (!kap_str_eq(g->dbrps[first].db, db))
             first++;
-        const unsigned long long n = first == i ? kap_order_get_copies(order, db) : 0;
+        const unsigned long long n = first == i ? kap_cluster_input_get_copies(order, db) : 0;
         if (n == 0)
             continue;
         KAP_AUTO_FREE char *line = kap_asprintf("this member has left out %llu point%s of the database \"%.*s\" as %s: "
@@ -87,7 +87,7 @@ void kap_explain_warnings(void *api, const struct kap_graph *graph, struct kap_j
 {
     const struct kap_api *a = api;
     struct warnings w = { graph, j };
-    kap_graph_cautions(graph, true, warn_of_node, &w);
+    kap_graph_missing_data_warnings(graph, true, warn_of_node, &w);
     kap_engine_ingress(a->engine, warn_of_policy, &w);
     if (a->order)
         warn_of_copies(&w, a->order);

@@ -6,7 +6,7 @@
 #include "alerts/notify/http_send.h"
 #include "alerts/state/topics.h"
 #include "api/v1/resource.h"
-#include "api/v1/segments.h"
+#include "api/v1/path_segments.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/routes.h"

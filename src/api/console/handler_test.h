@@ -2,7 +2,7 @@
 #ifndef KAP_API_CONSOLE_HANDLER_TEST_H
 #define KAP_API_CONSOLE_HANDLER_TEST_H
 
-#include "alerts/notify/instance.h"
+#include "alerts/notify/handler_instance.h"
 #include "api/v1/api.h"
 
 /* Sends it, and the end of the incident that it opens. */

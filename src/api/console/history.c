@@ -1,5 +1,5 @@
 /* /alerts/history: changes of alerts, looking back. */
-#include "api/v1/gather.h"
+#include "api/v1/merged_list.h"
 #include "api/console/alert_select.h"
 #include "api/v1/resource.h"
 
@@ -65,10 +65,10 @@ static void list_changes(void *ctx, struct kap_request *rq)
     struct kap_history_query q = { .event = kap_request_query(rq, "event"),
                                    .topic = kap_request_query(rq, "topic"),
                                    .task = kap_request_query(rq, "task") };
-    struct kap_gather g = { .list = "changes", .time = "time", .same = same };
+    struct kap_merged_list g = { .list = "changes", .time = "time", .same = same };
     struct kap_alert_filter *filter;
     struct kap_error err;
-    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_gather_page(rq, KAP_HISTORY_PAGE, &g))
+    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_merged_list_page(rq, KAP_HISTORY_PAGE, &g))
         return;
     if (kap_alert_filter_new(kap_request_query(rq, "filter"), &filter, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
@@ -92,7 +92,7 @@ static void list_changes(void *ctx, struct kap_request *rq)
     kap_json_object_end(&l.j);
     kap_alert_filter_free(filter);
     json_t *answer = kap_json_tree_done(&l.j);
-    kap_gather(api, rq, &g, answer);
+    kap_merged_list(api, rq, &g, answer);
     kap_reply_tree(rq, answer);
     json_decref(answer);
 }

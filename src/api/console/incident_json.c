@@ -16,7 +16,7 @@ static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
 
 /* --- the listed alerts --- */
 
-static bool has_alert(void *ctx, const struct kap_problem *p)
+static bool has_alert(void *ctx, const struct kap_incident_alert *p)
 {
     const struct kap_listed_alert *a = kap_listing_find(ctx, kap_sym_str(p->topic), p->id);
     return a && !a->ended_ns;
@@ -89,7 +89,7 @@ static void find_people(const struct incident_view *v, const struct kap_incident
 {
     const struct alert_row *row = incident_row(v, in);
     ret->n = 0;
-    for (const struct kap_problem *p = in->first; p; p = p->next)
+    for (const struct kap_incident_alert *p = in->first; p; p = p->next)
         add_person(ret, p->by, p->note, p->by_ns);
     for (size_t i = 0; row && i < row->n; i++)
         add_person(ret, row->items[i].by, row->items[i].note, row->items[i].by_ns);
@@ -196,7 +196,7 @@ void incident_timeline(const struct incident_view *v, const struct kap_incident 
     KAP_AUTO_FREE struct moment *all = KAP_ARRAY(struct moment, 2 * in->nproblems);
     struct people people;
     size_t n = 0, lines = 0;
-    for (const struct kap_problem *p = in->first; p; p = p->next) {
+    for (const struct kap_incident_alert *p = in->first; p; p = p->next) {
         all[n++] = (struct moment){ p->begun_ns, p->level, p->id };
         if (p->ended_ns)
             all[n++] = (struct moment){ p->ended_ns, KAP_LEVEL_OK, p->id };
@@ -235,7 +235,7 @@ void incident_curve(const struct incident_view *v, const struct kap_incident *in
     struct curve c = { .step_ns = KAP_MAX((to_ns - in->begun_ns) / 10 * 11, KAP_MINUTE) / (POINTS - 1) };
     int64_t open = 0;
     c.from_ns = to_ns - c.step_ns * (POINTS - 1);
-    for (const struct kap_problem *p = in->first; p; p = p->next) {
+    for (const struct kap_incident_alert *p = in->first; p; p = p->next) {
         add_change(&c, p->begun_ns, 1);
         if (p->ended_ns)
             add_change(&c, p->ended_ns, -1);

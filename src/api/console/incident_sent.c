@@ -1,6 +1,6 @@
 #include "api/console/incident_sent.h"
 
-#include "api/v1/gather.h"
+#include "api/v1/merged_list.h"
 #include "alerts/state/topics.h"
 #include "base/json_member.h"
 #include "base/map.h"
@@ -120,7 +120,7 @@ json_t *kap_incident_sent(const struct kap_api *api, struct kap_request *rq, int
     struct kap_json_tree tree;
     struct kap_json j;
     void *e;
-    kap_gather_absent(api, rq, &q);
+    kap_merged_list_absent(api, rq, &q);
     kap_history_read(api->history, &q, &r, NULL, take);
     kap_incidents_lock(api->incidents); /* not while the history is read, which may take long */
     const struct kap_incident *wanted = only.n ? kap_incidents_find(api->incidents, only) : NULL;

@@ -1,6 +1,6 @@
 /* /alerts/incidents: alerts that belong together, as one incident with a name. /alerts/report: what happened lately, for
  * who comes on duty. */
-#include "api/v1/gather.h"
+#include "api/v1/merged_list.h"
 #include "api/v1/resource.h"
 #include "api/console/incident_json.h"
 #include "api/console/incident_sent.h"
@@ -86,11 +86,13 @@ static void reply_own(const struct kap_api *api, struct kap_request *rq, int64_t
 static void gather_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only,
                         json_t *answer)
 {
-    const struct kap_gather g = { .list = "sent", .time = "last", .limit = SENT_MAX, .may_be_unknown = only.n > 0 };
+    const struct kap_merged_list g = {
+        .list = "sent", .time = "last", .limit = SENT_MAX, .may_be_unknown = only.n > 0
+    };
     json_t *sent = kap_incident_sent(api, rq, from_ns, only);
     json_object_set_new(answer, "total", json_integer((json_int_t)json_array_size(sent)));
     json_object_set_new(answer, "sent", sent);
-    kap_gather(api, rq, &g, answer);
+    kap_merged_list(api, rq, &g, answer);
     json_object_del(answer, "total");
 }
 

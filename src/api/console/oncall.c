@@ -6,7 +6,7 @@
 #include "oncall/read.h"
 #include "oncall/calendar_source.h"
 #include "api/v1/resource.h"
-#include "api/v1/segments.h"
+#include "api/v1/path_segments.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"

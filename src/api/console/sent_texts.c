@@ -1,6 +1,6 @@
 #include "api/console/sent_texts.h"
 
-#include "alerts/notify/sent.h"
+#include "alerts/notify/sent_content.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/map.h"

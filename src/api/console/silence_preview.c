@@ -1,7 +1,7 @@
 #include "api/console/silence_preview.h"
 
-#include "api/v1/ask.h"
-#include "api/v1/gather.h"
+#include "api/v1/fan_out.h"
+#include "api/v1/merged_list.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/json_member.h"
@@ -178,7 +178,7 @@ static void add_theirs(struct kept_back *k, const json_t *theirs)
 
 static void ask_others(const struct kap_api *api, struct kap_request *rq, struct kept_back *k)
 {
-    KAP_AUTO_ANSWERS struct kap_member_answers all = kap_ask_all(
+    KAP_AUTO_RESPONSES struct kap_member_responses all = kap_fan_out(
         api, rq, KAP_STR(KAP_HTTP_BASE "/alerts/silences?preview=true"), kap_request_body(rq));
     for (size_t i = 0; i < all.n; i++)
         add_theirs(k, json_object_get(all.v[i].json, "kept-back"));
@@ -219,7 +219,7 @@ static void write_kept_back(const struct kap_api *api, struct kap_request *rq, c
     const int64_t now_ns = kap_clock_wall(api->clock);
     struct kept_back k = { .s = s, .from_ns = now_ns - 24 * KAP_HOUR, .alerts = json_object() };
     struct kap_history_query q = { .from_ns = k.from_ns, .to_ns = INT64_MAX };
-    kap_gather_absent(api, rq, &q);
+    kap_merged_list_absent(api, rq, &q);
     kap_history_read(api->history, &q, &k, note_alert, NULL);
     kap_history_read(api->history, &q, &k, NULL, add_kept);
     ask_others(api, rq, &k);

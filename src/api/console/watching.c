@@ -1,5 +1,5 @@
 /* /watching: which tasks watch the series with these tags, whether or not they have ever alerted. */
-#include "api/v1/ask.h"
+#include "api/v1/fan_out.h"
 #include "api/console/alert_select.h"
 #include "api/v1/proxy_rpc.h"
 #include "api/v1/resource.h"
@@ -8,7 +8,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/percent.h"
-#include "stream/engine/watched.h"
+#include "stream/engine/watched_series.h"
 #include "tasks/task.h"
 #include "api/console/routes.h"
 
@@ -57,7 +57,7 @@ static void add(struct watching *w, struct kap_str id, size_t series)
 static void look_at_task(void *ctx, struct kap_str id)
 {
     struct watching *w = ctx;
-    const struct kap_watched which = { .node = w->node, .fits = fits, .ctx = w };
+    const struct kap_watched_query which = { .node = w->node, .fits = fits, .ctx = w };
     size_t series;
     if ((w->task.n == 0 || kap_str_eq(w->task, id)) &&
         kap_engine_watched(w->api->engine, id, &which, &series, NULL) == KAP_OK && series > 0)
@@ -83,7 +83,7 @@ static void ask_others(struct watching *w, struct kap_request *rq)
     add_parameter(&target, "filter", kap_request_query(rq, "filter"));
     add_parameter(&target, "task", w->task);
     add_parameter(&target, "node", w->node);
-    KAP_AUTO_ANSWERS struct kap_member_answers all = kap_ask_all(w->api, rq, kap_buf_str(&target), KAP_STR(""));
+    KAP_AUTO_RESPONSES struct kap_member_responses all = kap_fan_out(w->api, rq, kap_buf_str(&target), KAP_STR(""));
     for (size_t i = 0; i < all.n; i++) {
         json_t *t;
         size_t k;

@@ -22,8 +22,8 @@ enum {
     SLOW_BYTES = 256 << 10,  /* the same while a write has been pending for SLOW_NS */
 };
 
-struct kap_write_queue { /* exists while its database has writes */
-    LIST_ENTRY(kap_write_queue) link;
+struct kap_admission_queue { /* exists while its database has writes */
+    LIST_ENTRY(kap_admission_queue) link;
     TAILQ_HEAD(request_list, kap_request) queued, pending; /* the oldest first */
     size_t pending_bytes, tickets;
     size_t n;
@@ -31,7 +31,7 @@ struct kap_write_queue { /* exists while its database has writes */
 };
 
 struct kap_admission {
-    LIST_HEAD(queue_list, kap_write_queue) queues;
+    LIST_HEAD(queue_list, kap_admission_queue) queues;
     uint64_t pass;
     int64_t pass_began_ns;
     unsigned readers, former_readers; /* unfinished bodies with data in this pass, and in the previous one */
@@ -51,9 +51,9 @@ void kap_admission_free(struct kap_admission *a)
     kap_free(a);
 }
 
-static struct kap_write_queue *get_queue(struct kap_admission *a, struct kap_str database)
+static struct kap_admission_queue *get_queue(struct kap_admission *a, struct kap_str database)
 {
-    struct kap_write_queue *q = LIST_FIRST(&a->queues);
+    struct kap_admission_queue *q = LIST_FIRST(&a->queues);
     while (q && !kap_str_eq(kap_strn(q->database, q->n), database))
         q = LIST_NEXT(q, link);
     if (q)
@@ -67,14 +67,14 @@ static struct kap_write_queue *get_queue(struct kap_admission *a, struct kap_str
     return q;
 }
 
-static bool has_room(const struct kap_write_queue *q, int64_t now_ns)
+static bool has_room(const struct kap_admission_queue *q, int64_t now_ns)
 {
     const struct kap_request *oldest = TAILQ_FIRST(&q->pending);
     return !oldest || q->pending_bytes < (now_ns - oldest->ticket.since_ns < SLOW_NS ? PENDING_BYTES : SLOW_BYTES);
 }
 
 /* A client that sends slowly has no data in most passes, and so holds up no other. */
-static void count_reader(struct kap_admission *a, struct kap_write_ticket *t)
+static void count_reader(struct kap_admission *a, struct kap_admission_ticket *t)
 {
     a->readers += t->pass != a->pass;
     t->pass = a->pass;
@@ -91,15 +91,15 @@ static void uncount_reader(struct kap_request *rq)
 static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    struct kap_write_queue *q = get_queue(a, kap_request_find_database(rq));
+    struct kap_admission_queue *q = get_queue(a, kap_request_find_database(rq));
     const int64_t delay_ns = rq->connection ? kap_connection_take_accept_delay(rq->connection) : 0;
     q->tickets++;
-    rq->ticket = (struct kap_write_ticket){ .stage = KAP_TICKET_READING, .queue = q };
+    rq->ticket = (struct kap_admission_ticket){ .stage = KAP_ADMISSION_READING, .queue = q };
     const bool is_busy = KAP_MAX(a->readers, a->former_readers) >= READERS || now_ns - a->pass_began_ns > PASS_NS;
     if ((!is_busy && TAILQ_EMPTY(&q->queued) && has_room(q, now_ns)) || kap_request_is_subscription(rq) ||
         kap_request_stopping(rq))
         return;
-    rq->ticket.stage = KAP_TICKET_QUEUED;
+    rq->ticket.stage = KAP_ADMISSION_QUEUED;
     /* The client's time limit has run meanwhile. It would miss a late 204, and its repetition would count again. */
     const int64_t waited_ns = KAP_MIN(delay_ns, QUEUED_NS - LEAST_QUEUED_NS);
     rq->start_mono -= waited_ns;
@@ -112,20 +112,20 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
 bool kap_admission_admit_piece(struct kap_request *rq)
 {
     struct kap_admission *a = kap_http_thread_get_admission(rq->thread);
-    if (rq->ticket.stage == KAP_TICKET_NONE)
+    if (rq->ticket.stage == KAP_ADMISSION_NONE)
         issue_ticket(a, rq);
-    if (rq->ticket.stage == KAP_TICKET_READING)
+    if (rq->ticket.stage == KAP_ADMISSION_READING)
         count_reader(a, &rq->ticket);
-    return rq->ticket.stage != KAP_TICKET_QUEUED;
+    return rq->ticket.stage != KAP_ADMISSION_QUEUED;
 }
 
 void kap_admission_end_body(struct kap_request *rq)
 {
-    struct kap_write_ticket *t = &rq->ticket;
-    if (t->stage != KAP_TICKET_READING)
+    struct kap_admission_ticket *t = &rq->ticket;
+    if (t->stage != KAP_ADMISSION_READING)
         return;
     uncount_reader(rq);
-    t->stage = KAP_TICKET_PENDING;
+    t->stage = KAP_ADMISSION_PENDING;
     t->since_ns = kap_clock_mono(&kap_clock_system);
     t->bytes = rq->intake ? rq->passed : rq->body.n;
     t->queue->pending_bytes += t->bytes;
@@ -134,13 +134,13 @@ void kap_admission_end_body(struct kap_request *rq)
 
 void kap_admission_end_request(struct kap_request *rq)
 {
-    struct kap_write_queue *q = rq->ticket.queue;
+    struct kap_admission_queue *q = rq->ticket.queue;
     if (!q)
         return;
-    assert(rq->ticket.stage != KAP_TICKET_QUEUED); /* A suspended request does not end. */
-    if (rq->ticket.stage == KAP_TICKET_READING)
+    assert(rq->ticket.stage != KAP_ADMISSION_QUEUED); /* A suspended request does not end. */
+    if (rq->ticket.stage == KAP_ADMISSION_READING)
         uncount_reader(rq);
-    if (rq->ticket.stage == KAP_TICKET_PENDING)
+    if (rq->ticket.stage == KAP_ADMISSION_PENDING)
         TAILQ_REMOVE(&q->pending, rq, ticket.link);
     q->pending_bytes -= rq->ticket.bytes;
     if (--q->tickets > 0)
@@ -161,20 +161,20 @@ static void resume_write(struct kap_request *rq)
 
 /* Each queue with room gets at least one place in a pass, so that long bodies do not shut out short ones. It gets no more while
  * connections wait in the listen queue, where they cannot be refused. */
-static void serve_queue(struct kap_admission *a, struct kap_write_queue *q)
+static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     bool has_place = has_room(q, now_ns);
     for (struct kap_request *rq; (rq = TAILQ_FIRST(&q->queued)); resume_write(rq)) {
-        struct kap_write_ticket *t = &rq->ticket;
+        struct kap_admission_ticket *t = &rq->ticket;
         t->queued_ns = now_ns - t->since_ns;
         if (t->queued_ns > QUEUED_NS || kap_request_stopping(rq) ||
             (has_place && t->queued_ns > LEFT_NS && kap_request_client_left(rq))) {
-            t->stage = KAP_TICKET_REFUSED;
+            t->stage = KAP_ADMISSION_REFUSED;
             rq->no_room = true;
             kap_request_report_overload(rq);
         } else if (has_place) {
-            t->stage = KAP_TICKET_READING;
+            t->stage = KAP_ADMISSION_READING;
             count_reader(a, t);
             has_place = a->former_readers + a->readers < READERS && a->accepted < ACCEPTS;
         } else {
@@ -200,7 +200,7 @@ bool kap_admission_end_pass(struct kap_admission *a)
     a->pass++;
     a->former_readers = a->readers;
     a->readers = 0;
-    for (struct kap_write_queue *q = LIST_FIRST(&a->queues); q; q = LIST_NEXT(q, link)) {
+    for (struct kap_admission_queue *q = LIST_FIRST(&a->queues); q; q = LIST_NEXT(q, link)) {
         if (!TAILQ_EMPTY(&q->queued))
             serve_queue(a, q);
         some_wait |= !TAILQ_EMPTY(&q->queued);

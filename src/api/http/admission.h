@@ -15,9 +15,15 @@
 struct kap_admission;
 struct kap_request;
 
-struct kap_write_ticket { /* of a request; zero at first */
-    enum { KAP_TICKET_NONE, KAP_TICKET_QUEUED, KAP_TICKET_READING, KAP_TICKET_PENDING, KAP_TICKET_REFUSED } stage;
-    struct kap_write_queue *queue;
+struct kap_admission_ticket { /* of a request; zero at first */
+    enum {
+        KAP_ADMISSION_NONE,
+        KAP_ADMISSION_QUEUED,
+        KAP_ADMISSION_READING,
+        KAP_ADMISSION_PENDING,
+        KAP_ADMISSION_REFUSED
+    } stage;
+    struct kap_admission_queue *queue;
     TAILQ_ENTRY(kap_request) link;
     uint64_t pass;     /* the latest one in which a piece of its body was read */
     int64_t since_ns;  /* monotonic: when it was queued, or became pending */

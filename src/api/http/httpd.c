@@ -76,7 +76,7 @@ struct kap_httpd {
      * probes of load balancers. Each kind has its own threads, so that none delays another. */
     struct kap_pool *own_calls, *waiting_calls, *probes;
     struct kap_timer tidier;
-    struct kap_guesses *guesses;
+    struct kap_password_checks *guesses;
     struct kap_bodies *bodies;
     kap_mutex lock; /* of the three below */
     pthread_cond_t idle;
@@ -481,15 +481,15 @@ static bool judge(struct kap_request *rq, bool may_wait)
 
 /* --- passwords --- */
 
-static struct kap_request *request_of(struct kap_guess *g)
+static struct kap_request *request_of(struct kap_password_check *g)
 {
     return (struct kap_request *)(void *)((char *)g - offsetof(struct kap_request, guess));
 }
 
-static void guessed(struct kap_guess *g, enum kap_guess_result result)
+static void guessed(struct kap_password_check *g, enum kap_password_check_result result)
 {
     struct kap_request *rq = request_of(g);
-    if (result == KAP_GUESS_REFUSED) {
+    if (result == KAP_PASSWORD_CHECK_REFUSED) {
         const bool ends = rq->server->stopping;
         kap_reply_header(rq, "Retry-After", "5");
         /* Telegraf's output for InfluxDB 1 drops its batch at every 4xx. */
@@ -502,18 +502,18 @@ static void guessed(struct kap_guess *g, enum kap_guess_result result)
 }
 
 /* Checks are counted by address and name: guesses from another address delay no one else. */
-static void guess(struct kap_request *rq, struct kap_str name, bool (*check)(struct kap_guess *g))
+static void guess(struct kap_request *rq, struct kap_str name, bool (*check)(struct kap_password_check *g))
 {
     char address[INET6_ADDRSTRLEN];
     const char *from = kap_request_peer(rq, address);
-    rq->guess = (struct kap_guess){ .who = kap_arena_printf(rq->arena, "%s %.*s", from, KAP_STR_ARG(name)),
-                                    .check = check,
-                                    .done = guessed };
+    rq->guess = (struct kap_password_check){ .who = kap_arena_printf(rq->arena, "%s %.*s", from, KAP_STR_ARG(name)),
+                                             .check = check,
+                                             .done = guessed };
     kap_request_suspend(rq);
-    kap_guesses_add(rq->server->guesses, &rq->guess);
+    kap_password_checks_add(rq->server->guesses, &rq->guess);
 }
 
-static bool check_by_route(struct kap_guess *g)
+static bool check_by_route(struct kap_password_check *g)
 {
     struct kap_request *rq = request_of(g);
     const bool right = rq->check_password(rq);
@@ -528,7 +528,7 @@ void kap_request_check_password(struct kap_request *rq, struct kap_str name, boo
     guess(rq, name, check_by_route);
 }
 
-static bool check_by_gate(struct kap_guess *g)
+static bool check_by_gate(struct kap_password_check *g)
 {
     struct kap_request *rq = request_of(g);
     (void)judge(rq, true);
@@ -801,7 +801,7 @@ enum kap_status kap_httpd_start(struct kap_httpd *h, struct kap_error *err)
     if (!h->own_calls || !h->waiting_calls || !h->probes)
         return kap_fail(err, KAP_EIO, "cannot start a thread for HTTP");
     kap_timer_start(&h->tidier, "http bodies", tidy_bodies, h->bodies, KAP_TIMER_IDLE);
-    KAP_TRY(kap_guesses_new(usual_threads(), &h->guesses, err));
+    KAP_TRY(kap_password_checks_new(usual_threads(), &h->guesses, err));
     KAP_TRY(kap_httpd_renew(h, err));
     h->threads = KAP_ARRAY(struct kap_http_thread *, h->options.threads);
     while (h->nthreads < h->options.threads)
@@ -837,7 +837,7 @@ void kap_httpd_stop(struct kap_httpd *h, int64_t timeout_ns)
     kap_lock(&h->lock);
     h->stopping = true;
     if (h->guesses)
-        kap_guesses_end(h->guesses);
+        kap_password_checks_end(h->guesses);
     wake_streams(h);
     wait_idle(h, timeout_ns);
     kap_unlock(&h->lock);
@@ -847,7 +847,7 @@ void kap_httpd_stop(struct kap_httpd *h, int64_t timeout_ns)
         kap_sleep(1000000);
     while (h->nthreads > 0)
         kap_http_thread_stop(h->threads[--h->nthreads]);
-    kap_guesses_free(KAP_STEAL(h->guesses));
+    kap_password_checks_free(KAP_STEAL(h->guesses));
     kap_pool_free(KAP_STEAL(h->own_calls));
     kap_pool_free(KAP_STEAL(h->waiting_calls));
     kap_pool_free(KAP_STEAL(h->probes));

@@ -195,7 +195,7 @@ bool kap_request_is_admin(const struct kap_request *rq);       /* true where the
 enum kap_host_right kap_request_host_right(const struct kap_request *rq);
 void kap_request_restrict(struct kap_request *rq, struct kap_str db); /* it may write there only */
 bool kap_request_may_write(const struct kap_request *rq, struct kap_str db);
-/* By the gate: whose password is to be checked, and that it was wrong (api/http/guesses.h). */
+/* By the gate: whose password is to be checked, and that it was wrong (api/http/password_checks.h). */
 void kap_request_try_password(struct kap_request *rq, struct kap_str name);
 void kap_request_set_wrong_password(struct kap_request *rq);
 /* of wrong credentials, if the request continues without them */

@@ -5,7 +5,7 @@
 #include "api/http/admission.h"
 #include "api/http/bodies.h"
 #include "api/http/connections.h"
-#include "api/http/guesses.h"
+#include "api/http/password_checks.h"
 #include "api/http/http_thread.h"
 #include "api/http/httpd.h"
 #include "base/uuid.h"
@@ -36,7 +36,7 @@ struct kap_request {
     struct kap_str user;
     enum { NOT_JUDGED, ADMITTED, REFUSED } judged;
     bool judging; /* on a thread for passwords */
-    struct kap_guess guess;
+    struct kap_password_check guess;
     bool (*check_password)(struct kap_request *rq); /* see kap_request_check_password() */
     struct kap_str tried_name;                      /* see kap_request_try_password() */
     bool wrong_password;
@@ -54,7 +54,7 @@ struct kap_request {
     bool no_room;                  /* for the body */
     struct kap_unpacker *unpacker; /* while a packed body arrives */
     /* progress */
-    struct kap_write_ticket ticket;
+    struct kap_admission_ticket ticket;
     kap_route_fn later;          /* instead of the route's; resumes the request itself */
     void *data;                  /* the handler's */
     struct kap_http_watch watch; /* see kap_request_watch() */
@@ -114,7 +114,7 @@ const char *kap_request_body_error(struct kap_request *rq, int *ret_status);
 enum MHD_Result kap_request_answer(struct kap_request *rq);
 void kap_request_log(const struct kap_request *rq);
 
-/* unknown.c */
+/* unknown_params.c */
 bool kap_name_is_among(const char *names, struct kap_str name); /* with blanks between them; NULL: none */
 void kap_request_find_unknown(struct kap_request *rq);          /* the body is complete */
 

@@ -112,7 +112,7 @@ const char *kap_request_body_error(struct kap_request *rq, int *ret_status)
     if (rq->no_room) {
         *ret_status = 503;
         kap_reply_header(rq, "Retry-After", "1");
-        return rq->ticket.stage == KAP_TICKET_REFUSED ? KAP_HTTP_BEHIND : KAP_HTTP_NO_ROOM;
+        return rq->ticket.stage == KAP_ADMISSION_REFUSED ? KAP_HTTP_BEHIND : KAP_HTTP_NO_ROOM;
     }
     if (is_unreadable(rq)) {
         *ret_status = 415;

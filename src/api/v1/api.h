@@ -55,7 +55,7 @@ struct kap_api {
     const struct kap_certificates *certificates;
     struct kap_cluster *cluster;
     _Atomic(struct kap_subscriptions *) subscriptions; /* NULL while the inputs do not run */
-    struct kap_order *order;                           /* NULL: points go straight to the engine */
+    struct kap_cluster_input *order;                   /* NULL: points go straight to the engine */
     struct kap_peers *peers;
     struct kap_proxy *proxy; /* NULL: no request is passed on */
     /* Writes the statistics of the other parts of the server, such as its inputs and its heartbeat. May be NULL. */

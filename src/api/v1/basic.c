@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
-#include "cluster/input/order.h"
+#include "cluster/input/cluster_input.h"
 #include "cluster/membership/cluster_api.h"
 #include "storage/disk.h"
 #include "cluster/input/writes.h"
@@ -16,14 +16,14 @@
 
 bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf *why)
 {
-    const enum kap_cluster_standing standing = kap_cluster_standing(api->cluster, NULL);
+    const enum kap_cluster_readiness standing = kap_cluster_readiness(api->cluster, NULL);
     if (standing == KAP_CLUSTER_WORKS && !*api->is_setting_up)
-        return !for_data && api->order && kap_order_waits(api->order, why);
+        return !for_data && api->order && kap_cluster_input_waits(api->order, why);
     const bool is_passing = standing == KAP_CLUSTER_WORKS || standing == KAP_CLUSTER_JOINS;
     /* Tasks that run here already get their data meanwhile. */
     if (for_data && is_passing && kap_engine_count(api->engine) > 0)
         return false;
-    if (kap_cluster_standing(api->cluster, why) == KAP_CLUSTER_WORKS)
+    if (kap_cluster_readiness(api->cluster, why) == KAP_CLUSTER_WORKS)
         kap_buf_adds(why, "this server applies its configuration");
     return true;
 }
@@ -114,7 +114,7 @@ static void reload_sideload(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    const enum kap_status st = api->order ? kap_order_reload_sideloads(api->order, &err) : KAP_OK;
+    const enum kap_status st = api->order ? kap_cluster_input_reload_sideloads(api->order, &err) : KAP_OK;
     if (st == KAP_OK)
         kap_reply(rq, 204);
     else

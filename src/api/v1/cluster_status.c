@@ -7,7 +7,7 @@
 #include "api/v1/resource.h"
 
 #include "alerts/state/topics.h"
-#include "api/v1/gather.h"
+#include "api/v1/merged_list.h"
 #include "api/v1/problems.h"
 #include "api/v1/stats.h"
 #include "base/json_member.h"

@@ -20,14 +20,14 @@ static void write_database(void *ctx, struct kap_str database, struct kap_databa
 
 static void list(void *ctx, struct kap_request *rq)
 {
-    struct kap_order *order = ((const struct kap_api *)ctx)->order;
+    struct kap_cluster_input *order = ((const struct kap_api *)ctx)->order;
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster/databases");
     kap_json_key(&j, "databases");
     kap_json_array(&j);
-    kap_order_each_database(order, write_database, &j);
+    kap_cluster_input_each_database(order, write_database, &j);
     kap_json_array_end(&j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
@@ -37,7 +37,7 @@ static void set(const struct kap_api *api, struct kap_request *rq, struct kap_st
                 const enum kap_equal_points *equal_points)
 {
     struct kap_error err;
-    const enum kap_status st = kap_order_set_database(api->order, name, forwards, equal_points, &err);
+    const enum kap_status st = kap_cluster_input_set_database(api->order, name, forwards, equal_points, &err);
     if (st == KAP_OK)
         kap_reply(rq, 204);
     else

@@ -1,5 +1,5 @@
 /* /alerts/dead-letters: deliveries that were given up; to be looked at, replayed, deleted. Each member has its own, and any of them answers for all. */
-#include "api/v1/gather.h"
+#include "api/v1/merged_list.h"
 #include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 #include "cluster/alerts/alerts_api.h"
@@ -16,7 +16,7 @@ static void list_letters(void *ctx, struct kap_request *rq)
     kap_alerts_write_dead_letters(api->alerts, &j);
     kap_json_object_end(&j);
     json_t *all = kap_json_tree_done(&j);
-    kap_gather_whole(api, rq, "dead-letters", all);
+    kap_merged_list_whole(api, rq, "dead-letters", all);
     kap_reply_tree(rq, all);
     json_decref(all);
 }

@@ -35,8 +35,8 @@ static void end(void *ctx)
 /* Under the names that Prometheus' own clients use. */
 static void add_process(struct kap_exposition *x)
 {
-    struct kap_process_figures p;
-    kap_process_figures(&p);
+    struct kap_process_stats p;
+    kap_process_stats(&p);
     kap_exposition_plain(x, "process_cpu_seconds_total", p.cpu_s);
     kap_exposition_plain(x, "process_resident_memory_bytes", (double)p.resident_bytes);
     kap_exposition_plain(x, "process_virtual_memory_bytes", (double)p.virtual_bytes);

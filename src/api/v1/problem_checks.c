@@ -1,6 +1,6 @@
 #include "api/v1/problem_checks.h"
 
-#include "api/v1/ask.h"
+#include "api/v1/fan_out.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/quarantine.h"
@@ -11,7 +11,7 @@
 #include "storage/damage.h"
 #include "storage/disk.h"
 #include "tasks/task.h"
-#include "stream/engine/notices.h"
+#include "stream/engine/control_entries.h"
 #include "stream/engine/recovery.h"
 
 #define BEHIND_NS (60 * KAP_S) /* an InfluxDB may be away that long */
@@ -23,7 +23,7 @@ struct check {
     bool asks_members;
     kap_uuid self;
     const char *why_unready; /* of this member; NULL: it is ready */
-    struct kap_member_answers answers;
+    struct kap_member_responses answers;
     const char *missing_input;
 };
 
@@ -31,7 +31,7 @@ struct check {
 
 static void count_seeking(void *ctx, const struct kap_task_input *in)
 {
-    *(size_t *)ctx += in->presence == KAP_TASK_SEEKING;
+    *(size_t *)ctx += in->presence == KAP_TASK_AWAITING_STATE;
 }
 
 bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why)
@@ -48,7 +48,7 @@ bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why)
 static void name_seeking_task(void *ctx, const struct kap_task_input *in)
 {
     struct kap_buf *example = ctx;
-    if (in->presence == KAP_TASK_SEEKING && example->n == 0)
+    if (in->presence == KAP_TASK_AWAITING_STATE && example->n == 0)
         kap_buf_addf(example, " (task %.*s is warming)", KAP_STR_ARG(in->id));
 }
 
@@ -65,7 +65,7 @@ static void check_member(void *ctx, const struct kap_listed_member *m)
     if (c->why_unready && kap_str_is(m->id, c->self))
         raise_unready(c, m, c->why_unready);
     for (size_t i = 0; i < c->answers.n; i++) {
-        const struct kap_member_answer *a = &c->answers.v[i];
+        const struct kap_member_response *a = &c->answers.v[i];
         if (a->status != 503 || a->body.n == 0 || !kap_str_is(m->id, a->member))
             continue;
         json_t *body = json_loadb(a->body.p, a->body.n, 0, NULL);
@@ -91,14 +91,14 @@ static void check_readiness(struct check *c)
     if (!c->asks_members)
         kap_cluster_each_member(api->cluster, find_unready_member, c);
     if (c->asks_members)
-        c->answers = kap_ask_all(api, NULL, KAP_STR("/ready"), KAP_STR(""));
+        c->answers = kap_fan_out(api, NULL, KAP_STR("/ready"), KAP_STR(""));
     if (kap_api_is_unready(api, &why)) {
         kap_tasks_each_moving(api->tasks, name_seeking_task, &example);
         kap_buf_add(&why, kap_buf_str(&example));
         c->why_unready = why.p;
     }
     kap_cluster_each_member(api->cluster, check_member, c);
-    kap_member_answers_done(&c->answers);
+    kap_member_responses_done(&c->answers);
 }
 
 /* --- the server and its files --- */

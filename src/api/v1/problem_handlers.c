@@ -61,7 +61,7 @@ static void note_stuck(void *ctx, const struct kap_stuck_handler *s)
                 (struct failure){ .text = text.p, .cause = s->error, .needs_alert = s->for_ns >= ALERT_NS });
 }
 
-static void note_unreached(void *ctx, const struct kap_unreached *u)
+static void note_unreached(void *ctx, const struct kap_unreached_alerts *u)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_unreached_text(u, &text);

@@ -1,6 +1,6 @@
 #include "api/v1/problems.h"
 
-#include "api/v1/ask.h"
+#include "api/v1/fan_out.h"
 #include "api/v1/problem_checks.h"
 #include "base/json_member.h"
 #include "base/thread.h"
@@ -185,7 +185,7 @@ static void add_address(void *by_id, const struct kap_listed_member *m)
 static json_t *merge_members(const struct kap_api *api, struct kap_request *rq, const json_t *own)
 {
     const struct merged all = { json_object(), json_object(), json_array() };
-    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_repeat_on_all(api, rq);
+    KAP_AUTO_RESPONSES struct kap_member_responses others = kap_repeat_on_all(api, rq);
     json_t *list = json_array(), *certificates = json_array(), *problem;
     const char *key;
     kap_uuid cluster, self;

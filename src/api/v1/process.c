@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static void read_memory(struct kap_process_figures *p)
+static void read_memory(struct kap_process_stats *p)
 {
     char text[128] = "";
     FILE *f = fopen("/proc/self/statm", "re");
@@ -34,7 +34,7 @@ static int64_t stat_field(const char *rest, int n)
 
 /* Fields 20, 22, 23 and 24 of /proc/self/stat: threads, start in ticks since boot, sizes; the second field is the name in
  * parentheses, which may hold anything. */
-static void read_stat(struct kap_process_figures *p)
+static void read_stat(struct kap_process_stats *p)
 {
     char text[1024];
     FILE *f = fopen("/proc/self/stat", "re");
@@ -54,7 +54,7 @@ static void read_stat(struct kap_process_figures *p)
     p->start_time_s = (double)(wall.tv_sec - boot.tv_sec) + (double)stat_field(rest, 22) / (double)sysconf(_SC_CLK_TCK);
 }
 
-static void read_files(struct kap_process_figures *p)
+static void read_files(struct kap_process_stats *p)
 {
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur != RLIM_INFINITY)
@@ -78,9 +78,9 @@ void kap_process_file(const char *path, struct kap_buf *out)
         fclose(f);
 }
 
-void kap_process_figures(struct kap_process_figures *ret)
+void kap_process_stats(struct kap_process_stats *ret)
 {
-    struct kap_process_figures p = { 0 };
+    struct kap_process_stats p = { 0 };
     struct timespec cpu = { 0 };
     read_memory(&p);
     read_stat(&p);

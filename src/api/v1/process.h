@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 
-struct kap_process_figures {
+struct kap_process_stats {
     int64_t memory_bytes; /* resident, and in no file */
     int64_t resident_bytes, virtual_bytes;
     int64_t threads, open_files, most_files;
@@ -14,7 +14,7 @@ struct kap_process_figures {
 };
 
 /* What cannot be read is 0. */
-void kap_process_figures(struct kap_process_figures *ret);
+void kap_process_stats(struct kap_process_stats *ret);
 /* Appends what a file of /proc says. */
 void kap_process_file(const char *path, struct kap_buf *out);
 

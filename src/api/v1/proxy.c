@@ -1,6 +1,6 @@
 #include "api/v1/proxy.h"
 
-#include "api/v1/ask.h"
+#include "api/v1/fan_out.h"
 #include "api/v1/proxy_rpc.h"
 #include "base/mem.h"
 #include "cluster/membership/peers.h"
@@ -11,7 +11,7 @@ static bool passes_on(const struct kap_api *api, const struct kap_request *rq)
     return api->proxy && !kap_request_is_inner(rq);
 }
 
-static void answer_with(struct kap_request *rq, struct kap_api_answer *a)
+static void answer_with(struct kap_request *rq, struct kap_api_response *a)
 {
     const char *type = a->content_type[0] ? kap_arena_strdup(kap_request_arena(rq), a->content_type) : NULL;
     if (a->streams) {
@@ -30,7 +30,7 @@ static void answer_with(struct kap_request *rq, struct kap_api_answer *a)
 bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struct kap_str task)
 {
     kap_uuid member;
-    struct kap_api_answer a = { 0 };
+    struct kap_api_response a = { 0 };
     struct kap_error err;
     if (!passes_on(api, rq) || kap_engine_executing(api->engine, task) ||
         !kap_proxy_find_replica(api->proxy, task, member))
@@ -47,7 +47,7 @@ bool kap_proxy_to_any(const struct kap_api *api, struct kap_request *rq)
     struct kap_error err;
     const size_t n = passes_on(api, rq) ? kap_peers_list_reachable(api->peers, members, KAP_MEMBERS_MAX) : 0;
     for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer a = { 0 };
+        struct kap_api_response a = { 0 };
         if (kap_proxy_call_member(api->proxy, members[i], rq, &a, &err) != KAP_OK)
             continue;
         if (a.status / 100 == 2) {
@@ -61,8 +61,8 @@ bool kap_proxy_to_any(const struct kap_api *api, struct kap_request *rq)
 
 void kap_proxy_to_all(const struct kap_api *api, struct kap_request *rq)
 {
-    struct kap_member_answers all = kap_repeat_on_all(api, rq);
-    kap_member_answers_done(&all);
+    struct kap_member_responses all = kap_repeat_on_all(api, rq);
+    kap_member_responses_done(&all);
 }
 
 /* What stands between the brackets of {"key": [..]}, without blanks around it. */
@@ -75,7 +75,7 @@ static struct kap_str entries_of(struct kap_str body)
 void kap_proxy_append_lists(const struct kap_api *api, struct kap_request *rq)
 {
     KAP_AUTO_BUF struct kap_buf all = { 0 };
-    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_repeat_on_all(api, rq);
+    KAP_AUTO_RESPONSES struct kap_member_responses others = kap_repeat_on_all(api, rq);
     for (size_t i = 0; i < others.n; i++) {
         const struct kap_str more = others.v[i].status == 200 ? entries_of(kap_buf_str(&others.v[i].body))
                                                               : KAP_STR("");

@@ -1,6 +1,6 @@
 #include "api/v1/proxy_rpc.h"
 
-#include "api/v1/ask.h"
+#include "api/v1/fan_out.h"
 #include "api/v1/peer_call.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -36,7 +36,7 @@ struct given { /* a stream of this member, for another member */
 
 struct kap_proxy {
     struct kap_peers *peers;
-    struct kap_handover *handover;
+    struct kap_transfer *state_transfer;
     struct kap_httpd *httpd;
     struct kap_tasks *tasks;
     kap_mutex lock; /* of what follows */
@@ -146,7 +146,7 @@ void kap_proxy_members_changed(struct kap_proxy *p)
     kap_unlock(&p->lock);
 }
 
-static void take_answer(const Kap__Rpc__HttpAnswer *from, struct followed *f, struct kap_api_answer *ret)
+static void take_answer(const Kap__Rpc__HttpAnswer *from, struct followed *f, struct kap_api_response *ret)
 {
     ret->status = (int)from->status;
     const size_t n = KAP_MIN(from->content_type.len, sizeof ret->content_type - 1);
@@ -159,8 +159,8 @@ static void take_answer(const Kap__Rpc__HttpAnswer *from, struct followed *f, st
 }
 
 /* `f`: where the pieces of an endless answer go; NULL: none are wanted. */
-static struct kap_asking *begin_call(struct kap_proxy *p, const char *member, const struct kap_peer_call *c,
-                                     const struct followed *f)
+static struct kap_peer_request *begin_call(struct kap_proxy *p, const char *member, const struct kap_peer_call *c,
+                                           const struct followed *f)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     Kap__Rpc__HttpCall http = KAP__RPC__HTTP_CALL__INIT;
@@ -174,8 +174,8 @@ static struct kap_asking *begin_call(struct kap_proxy *p, const char *member, co
     return kap_peers_begin(p->peers, member, &call, CALL_NS);
 }
 
-static enum kap_status end_call(struct kap_asking *asking, const char *member, struct followed *f,
-                                struct kap_api_answer *ret, struct kap_error *err)
+static enum kap_status end_call(struct kap_peer_request *asking, const char *member, struct followed *f,
+                                struct kap_api_response *ret, struct kap_error *err)
 {
     Kap__Rpc__PeerAnswer *answer;
     KAP_TRY(kap_peers_end(asking, &answer, err));
@@ -187,7 +187,7 @@ static enum kap_status end_call(struct kap_asking *asking, const char *member, s
 }
 
 enum kap_status kap_proxy_call_member(struct kap_proxy *p, const char *member, struct kap_request *rq,
-                                      struct kap_api_answer *ret, struct kap_error *err)
+                                      struct kap_api_response *ret, struct kap_error *err)
 {
     const char *accept = kap_request_header(rq, "Accept");
     const struct kap_peer_call call = { kap_str(kap_request_method(rq)), kap_str(kap_request_target(rq)),
@@ -199,16 +199,16 @@ enum kap_status kap_proxy_call_member(struct kap_proxy *p, const char *member, s
     return st;
 }
 
-void kap_proxy_ask_members(struct kap_proxy *p, const struct kap_peer_call *call, struct kap_member_answers *ret)
+void kap_proxy_ask_members(struct kap_proxy *p, const struct kap_peer_call *call, struct kap_member_responses *ret)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
-    struct kap_asking *askings[KAP_MEMBERS_MAX];
+    struct kap_peer_request *askings[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list_reachable(p->peers, members, KAP_MEMBERS_MAX);
-    *ret = (struct kap_member_answers){ KAP_ARRAY(struct kap_member_answer, n + 1), n };
+    *ret = (struct kap_member_responses){ KAP_ARRAY(struct kap_member_response, n + 1), n };
     for (size_t i = 0; i < n; i++)
         askings[i] = begin_call(p, members[i], call, NULL);
     for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer a = { 0 };
+        struct kap_api_response a = { 0 };
         (void)end_call(askings[i], members[i], NULL, &a, &ret->v[i].err);
         memcpy(ret->v[i].member, members[i], sizeof members[i]);
         ret->v[i].status = a.status;
@@ -220,13 +220,13 @@ bool kap_proxy_find_replica(struct kap_proxy *p, struct kap_str task, kap_uuid r
 {
     const int64_t run_ns = kap_tasks_enabled_run(p->tasks, task);
     kap_peers_meet(p->peers);
-    return run_ns != 0 && kap_handover_who_runs(p->handover, task, run_ns, ret_member);
+    return run_ns != 0 && kap_transfer_who_runs(p->state_transfer, task, run_ns, ret_member);
 }
 
 size_t kap_proxy_list_remote_tasks(struct kap_proxy *p, struct kap_arena *arena, struct kap_str **ret)
 {
     kap_peers_meet(p->peers);
-    return kap_handover_elsewhere(p->handover, arena, ret);
+    return kap_transfer_elsewhere(p->state_transfer, arena, ret);
 }
 
 /* --- the side that answers --- */
@@ -348,11 +348,11 @@ static enum kap_status on_http(void *ctx, struct kap_str from, const Kap__Rpc__P
 
 /* --- life --- */
 
-struct kap_proxy *kap_proxy_new(struct kap_peers *peers, struct kap_handover *handover)
+struct kap_proxy *kap_proxy_new(struct kap_peers *peers, struct kap_transfer *state_transfer)
 {
     struct kap_proxy *p = KAP_NEW(struct kap_proxy);
     p->peers = peers;
-    p->handover = handover;
+    p->state_transfer = state_transfer;
     kap_mutex_init(&p->lock, "api/v1/proxy_rpc");
     pthread_cond_init(&p->fewer, NULL);
     kap_peers_serve(peers, KAP__RPC__PEER_CALL__KIND__HTTP, on_http, p);

@@ -4,11 +4,11 @@
 #define KAP_API_V1_PROXY_RPC_H
 
 #include "api/http/httpd.h"
-#include "cluster/transfer/handover.h"
+#include "cluster/transfer/transfer.h"
 
 struct kap_proxy;
 
-struct kap_proxy *kap_proxy_new(struct kap_peers *peers, struct kap_handover *handover);
+struct kap_proxy *kap_proxy_new(struct kap_peers *peers, struct kap_transfer *state_transfer);
 /* Before the server and the cluster start. */
 void kap_proxy_attach(struct kap_proxy *p, struct kap_httpd *httpd, struct kap_tasks *tasks);
 /* Ends all streams; no call is answered any more. Any thread but the loop's, while the loop runs. */
@@ -17,7 +17,7 @@ void kap_proxy_free(struct kap_proxy *p);            /* NULL is fine */
 void kap_proxy_members_changed(struct kap_proxy *p); /* any thread: those gone end their streams */
 
 /* What another member answered. */
-struct kap_api_answer {
+struct kap_api_response {
     int status;
     char content_type[128];
     struct kap_buf body; /* owned */
@@ -25,8 +25,8 @@ struct kap_api_answer {
     struct kap_stream stream;
 };
 
-struct kap_peer_call;      /* api/v1/peer_call.h */
-struct kap_member_answers; /* api/v1/ask.h */
+struct kap_peer_call;        /* api/v1/peer_call.h */
+struct kap_member_responses; /* api/v1/fan_out.h */
 
 /* The following functions wait. */
 
@@ -36,7 +36,7 @@ bool kap_proxy_find_replica(struct kap_proxy *p, struct kap_str task, kap_uuid r
 size_t kap_proxy_list_remote_tasks(struct kap_proxy *p, struct kap_arena *arena, struct kap_str **ret);
 /* Has a member answer a request. */
 enum kap_status kap_proxy_call_member(struct kap_proxy *p, const char *member, struct kap_request *rq,
-                                      struct kap_api_answer *ret, struct kap_error *err);
-void kap_proxy_ask_members(struct kap_proxy *p, const struct kap_peer_call *call, struct kap_member_answers *ret);
+                                      struct kap_api_response *ret, struct kap_error *err);
+void kap_proxy_ask_members(struct kap_proxy *p, const struct kap_peer_call *call, struct kap_member_responses *ret);
 
 #endif

@@ -5,7 +5,7 @@
 #include "alerts/state/topics.h"
 #include "base/mem.h"
 #include "lang/pipeline/graph.h"
-#include "stream/nodes/alert_needs.h"
+#include "stream/nodes/alert_fields.h"
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
 

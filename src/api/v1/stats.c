@@ -124,8 +124,7 @@ static void write_engine(struct kap_stat_writer *w, struct kap_engine *engine)
     kap_stat_end(w);
 }
 
-void kap_api_each_memory(const struct kap_process_figures *p, const char *heap_in_use, kap_stat_value_fn value,
-                         void *ctx)
+void kap_api_each_memory(const struct kap_process_stats *p, const char *heap_in_use, kap_stat_value_fn value, void *ctx)
 {
     const char *const memory[] = { "Alloc", "TotalAlloc", "Sys", "HeapAlloc", "HeapSys", heap_in_use };
     for (size_t i = 0; i < KAP_COUNT(memory); i++)
@@ -236,8 +235,8 @@ static void skip_end(void *ctx)
 
 static void write_runtime(struct kap_stat_writer *w)
 {
-    struct kap_process_figures p;
-    kap_process_figures(&p);
+    struct kap_process_stats p;
+    kap_process_stats(&p);
     kap_stat_begin(w, "runtime", NULL);
     kap_api_each_memory(&p, "HeapInUse", w->form->value, w->ctx);
     kap_stat(w, KAP_STAT_GAUGE, "NumGoroutine", p.threads);

@@ -9,7 +9,7 @@
 void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const struct kap_stats_form *form, void *ctx);
 /* What the allocator holds, under the names that dashboards know from Go's runtime; what has no meaning here is 0.
  * `heap_in_use`: the name that is spelt "HeapInuse" in memstats and "HeapInUse" in the statistics. */
-void kap_api_each_memory(const struct kap_process_figures *p, const char *heap_in_use, kap_stat_value_fn value,
+void kap_api_each_memory(const struct kap_process_stats *p, const char *heap_in_use, kap_stat_value_fn value,
                          void *ctx);
 double kap_api_uptime_s(const struct kap_api *api);
 /* As line protocol, one line for each statistic, with the time given. Lines that are only counted have no tags and values. */

@@ -1,5 +1,5 @@
 /* /tasks and /templates: the parameters of requests; all else is the task room's. */
-#include "api/v1/activity_known.h"
+#include "api/v1/cluster_activity.h"
 #include "api/v1/access.h"
 #include "api/v1/proxy.h"
 #include "api/v1/proxy_rpc.h"

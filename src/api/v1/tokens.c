@@ -6,7 +6,7 @@
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "base/typed_time.h"
+#include "base/time_input.h"
 #include "config/section_sso.h"
 
 #define DEFAULT_NS (90 * 24 * KAP_HOUR)

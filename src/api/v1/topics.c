@@ -4,7 +4,7 @@
 #include "alerts/state/topics.h"
 #include "api/v1/access.h"
 #include "api/v1/patch.h"
-#include "api/v1/segments.h"
+#include "api/v1/path_segments.h"
 #include "api/v1/validation.h"
 #include "base/mem.h"
 #include "cluster/alerts/alerts_api.h"

@@ -61,8 +61,8 @@ static void put_end(void *ctx)
 
 static void write_memory(struct vars *v)
 {
-    struct kap_process_figures p;
-    kap_process_figures(&p);
+    struct kap_process_stats p;
+    kap_process_stats(&p);
     kap_json_key(v->j, "memstats");
     kap_json_object(v->j);
     kap_api_each_memory(&p, "HeapInuse", put_value, v);

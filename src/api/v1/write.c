@@ -10,8 +10,8 @@
 #include "base/problems.h"
 #include "cluster/input/writes.h"
 #include "config/config.h"
-#include "stream/engine/notices.h"
-#include "stream/engine/ordered.h"
+#include "stream/engine/control_entries.h"
+#include "stream/engine/ordered_input.h"
 
 #define FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS | KAP_ROUTE_LARGE)
 
@@ -26,7 +26,7 @@ struct pending {
     struct kap_write write;
     size_t points;
     const char *bad_lines; /* what was left out; NULL: nothing */
-    struct kap_write_answers answers;
+    struct kap_write_responses answers;
     bool goes_to_others;    /* the input belongs into the log of a cluster */
     enum kap_status status; /* the answer of the cluster, and its reason */
     const char *why;
@@ -48,8 +48,8 @@ static void accepted(const struct pending *p)
 
 void kap_write_report_overload(void *api, struct kap_str database)
 {
-    if (!kap_engine_publish_notice(((const struct kap_api *)api)->engine,
-                                   (struct kap_notice){ KAP_NOTICE_WRITES_REFUSED, database }))
+    if (!kap_engine_publish_control_entry(((const struct kap_api *)api)->engine,
+                                          (struct kap_control_entry){ KAP_CONTROL_ENTRY_WRITES_REFUSED, database }))
         return;
     kap_log_often(KAP_LOG_WARN, "http", "a write was refused with 503, as the tasks are behind",
                   kap_kv_n("db", database));
@@ -114,7 +114,8 @@ static void go_on(struct pending *p)
         accepted(p);
         kap_request_resume(p->rq);
     } else if (kap_engine_has_room(api->engine, p->input, there_is_room, p)) {
-        kap_order_send_input(api->order, KAP_STEAL(p->input), p->must_be_taken, on_forwarded, has_client_left, p);
+        kap_cluster_input_send_input(api->order, KAP_STEAL(p->input), p->must_be_taken, on_forwarded, has_client_left,
+                                     p);
     }
 }
 
@@ -146,7 +147,7 @@ static void watch(void *ctx)
     struct pending *p = ctx;
     if (is_given_up(p) && kap_engine_cancel_wait(p->api->engine, p))
         refuse_waiting(p, KAP_HTTP_BEHIND);
-    else if (is_commit_overdue(p) && kap_order_cancel_wait(p->api->order, p))
+    else if (is_commit_overdue(p) && kap_cluster_input_cancel_wait(p->api->order, p))
         refuse_waiting(p, "the tasks are behind: try again at any member; the points count once");
 }
 
@@ -172,7 +173,7 @@ static void submit(const struct pending *now)
 
 static bool has_members(const struct kap_api *api)
 {
-    return api->order && kap_order_has_members(api->order);
+    return api->order && kap_cluster_input_has_members(api->order);
 }
 
 static bool is_wide(struct kap_str s)
@@ -255,7 +256,7 @@ void kap_write_intake_done(void *intake)
 }
 
 void kap_api_write(const struct kap_api *api, struct kap_request *rq, const struct kap_write *given,
-                   const struct kap_write_answers *answers)
+                   const struct kap_write_responses *answers)
 {
     struct kap_httpd_stats *st = kap_httpd_stats(kap_request_server(rq));
     struct kap_write w = *given;
@@ -282,7 +283,7 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     }
     /* A member that was removed has no other members any more, and none of its tasks would get the points. */
     const char *refusal = api->order && !w.is_ordered && !kap_request_is_subscription(rq)
-                              ? kap_order_get_refusal(api->order, w.db)
+                              ? kap_cluster_input_get_refusal(api->order, w.db)
                               : NULL;
     if (refusal) {
         answers->refused(api, rq, &w, 503, refusal);
@@ -361,7 +362,8 @@ static void serve_write(void *ctx, struct kap_request *rq)
         kap_reply_text(rq, 400, "invalid precision \"%.*s\" (use n, u, ms, s, m or h)", KAP_STR_ARG(given));
         return;
     }
-    kap_api_write(ctx, rq, &w, &(struct kap_write_answers){ .refused = refuse_as_text, .taken_partly = answer_partly });
+    kap_api_write(ctx, rq, &w,
+                  &(struct kap_write_responses){ .refused = refuse_as_text, .taken_partly = answer_partly });
 }
 
 static void *begin_write(void *ctx, struct kap_request *rq)

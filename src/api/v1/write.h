@@ -7,7 +7,7 @@
 #include "stream/engine/engine.h"
 
 /* Answers in the words of the route's clients. */
-struct kap_write_answers {
+struct kap_write_responses {
     void (*refused)(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
                     const char *why);
     void (*taken)(struct kap_request *rq, void *ctx); /* NULL: 204 */
@@ -32,7 +32,7 @@ static inline struct kap_str kap_write_precision(struct kap_str given)
 /* Answers once the engine has the points, and all members that need them where the database is forwarded. Without a
  * policy the default one is meant. Called on the connection's thread, which does not wait. */
 void kap_api_write(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w,
-                   const struct kap_write_answers *answers);
+                   const struct kap_write_responses *answers);
 
 /* For kap_httpd_on_overload(), with a struct kap_api: tells the tasks and the operator. */
 void kap_write_report_overload(void *api, struct kap_str database);

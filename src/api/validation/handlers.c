@@ -112,7 +112,7 @@ void validation_check_service(struct validation *v, const struct kap_handler_typ
 static void check_options(struct validation *v, const struct kap_handler *h)
 {
     const struct kap_handler_type *type = h->type;
-    const char *why = type->gone || !type->foresee ? type->gone : type->foresee(h->options, NULL);
+    const char *why = type->gone || !type->precheck ? type->gone : type->precheck(h->options, NULL);
     const struct kap_strings targets = kap_handler_get_targets(h);
     if (why)
         validation_warn(v, "invalid", "%s: %s", type->kind, why);

@@ -5,7 +5,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "config/config.h"
-#include "stream/nodes/alert_needs.h"
+#include "stream/nodes/alert_fields.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/outlines.h"
 

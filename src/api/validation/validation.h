@@ -10,7 +10,7 @@
 #ifndef KAP_API_VALIDATION_VALIDATION_H
 #define KAP_API_VALIDATION_VALIDATION_H
 
-#include "alerts/notify/instance.h"
+#include "alerts/notify/handler_instance.h"
 
 struct kap_validation_site { /* All but the registry may be NULL, which means that it is not known. */
     const struct kap_registry *registry;

@@ -1,5 +1,5 @@
 /* A batch that belongs to no task yet: what a query answers for one series, or one record of a .brpl file.
- * Its group is made by the shard that takes it (stream/runtime/rig.h, stream/engine/engine.h), by the names of its tags.
+ * Its group is made by the shard that takes it (stream/runtime/offline_runner.h, stream/engine/engine.h), by the names of its tags.
  * Ownership: owned by its maker; points, fields and strings live in its arena. Threads: one at a time. */
 #ifndef KAP_BASE_DATA_BLOCK_H
 #define KAP_BASE_DATA_BLOCK_H

@@ -1,4 +1,4 @@
-/* Numbers in line protocol, up to eight characters at a time. For line_usual.c.
+/* Numbers in line protocol, up to eight characters at a time. For line_fast_path.c.
  *
  * A word of eight characters, each minus '0', has a byte below 10 for each digit. See D. Lemire, "Quickly parsing
  * eight digits" (2018), for the conversion of such a word into a number. Big-endian machines examine each

@@ -1,4 +1,4 @@
-/* Between line.c, line_usual.c, line_careful.c, packed.c and remote_write.c. */
+/* Between line.c, line_fast_path.c, line_slow_path.c, packed.c and remote_write.c. */
 #ifndef KAP_BASE_DATA_LINE_PRIVATE_H
 #define KAP_BASE_DATA_LINE_PRIVATE_H
 
@@ -40,7 +40,7 @@ struct kap_line_failures {
     struct kap_error *err; /* NULL: no message is needed */
 };
 
-struct kap_line_pieces; /* line_pieces.c */
+struct kap_line_pieces; /* line_chunks.c */
 
 struct kap_line_parser {
     /* this call's */

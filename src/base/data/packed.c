@@ -1,6 +1,6 @@
 #include "base/data/packed.h"
 
-#include "base/expect.h"
+#include "base/prefetch.h"
 #include "base/mem.h"
 #include "base/data/binary.h"
 #include "base/data/cell.h"
@@ -388,9 +388,9 @@ static __attribute__((noinline)) void get_usual_points(struct reader *r)
         const char *next = get_numbers(from + 1, floats, cells, cells + nfields);
         if (!next)
             break;
-        kap_expect_change(p + FETCH_AHEAD); /* a worker had it last */
-        kap_expect_change(cells + (size_t)2 * FETCH_AHEAD);
-        kap_expect(from + (size_t)8 * FETCH_AHEAD);
+        kap_prefetch_for_write(p + FETCH_AHEAD); /* a worker had it last */
+        kap_prefetch_for_write(cells + (size_t)2 * FETCH_AHEAD);
+        kap_prefetch(from + (size_t)8 * FETCH_AHEAD);
         *p = (struct kap_line_point){ *series, time_ns, shape, first, (*series)->id };
         from = next;
         cells += nfields;

@@ -3,7 +3,7 @@
 #include "base/buf.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "base/small.h"
+#include "base/small_alloc.h"
 #include "base/table.h"
 #include "base/data/tags_private.h"
 #include "base/lock.h"

@@ -2,7 +2,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
-#include "base/small.h"
+#include "base/small_alloc.h"
 
 static struct kap_tags empty = { .refs = 1 };
 const struct kap_tags *const kap_tags_empty = &empty;

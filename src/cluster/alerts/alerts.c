@@ -4,7 +4,7 @@
 #include "alerts/state/topics_collected.h"
 #include "alerts/state/topics_runs.h"
 #include "base/duration.h"
-#include "base/expect.h"
+#include "base/prefetch.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/url.h"
@@ -54,7 +54,7 @@ void alerts_topic_drop(void *ctx, struct kap_str topic)
 static void on_forgotten(void *ctx, struct kap_str topic, struct kap_str id)
 {
     struct kap_alerts *a = ctx;
-    kap_delivery_forget(a->delivery, topic, id);
+    kap_replog_forget(a->delivery, topic, id);
     if (a->db)
         kap_alert_db_drop_state(a->db, topic, id);
 }
@@ -76,14 +76,14 @@ static void on_past(void *ctx, const struct kap_event *ev)
 
 static bool all_delivered(void *ctx)
 {
-    const struct kap_delivery_stats stats = kap_delivery_stats(((const struct kap_alerts *)ctx)->delivery);
+    const struct kap_replog_stats stats = kap_replog_stats(((const struct kap_alerts *)ctx)->delivery);
     return stats.pending + stats.proposals + stats.busy == 0;
 }
 
 static void on_topic_deleted(void *ctx, struct kap_str topic)
 {
     struct kap_alerts *a = ctx;
-    kap_delivery_drop_topic(a->delivery, topic);
+    kap_replog_drop_topic(a->delivery, topic);
     kap_alerts_touch(a);
 }
 
@@ -126,7 +126,7 @@ struct forget_call {
 static bool follows_leader(const struct kap_alerts *a)
 {
     struct kap_str leader;
-    return !kap_delivery_decides(a->delivery) && kap_delivery_view(a->delivery, &leader, 1) > 0;
+    return !kap_replog_decides(a->delivery) && kap_replog_view(a->delivery, &leader, 1) > 0;
 }
 
 static void forget_on_loop(void *arg)
@@ -239,19 +239,19 @@ static void finish_drain(struct kap_alerts *a)
 static void set_owners(struct kap_alerts *a)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
-    const uint64_t views = kap_delivery_stats(a->delivery).views; /* their numbers may be equal */
+    const uint64_t views = kap_replog_stats(a->delivery).views; /* their numbers may be equal */
     if (views == a->shown_views)
         return;
     a->shown_views = views;
-    kap_cluster_set_owners(a->cluster, ids, kap_delivery_view(a->delivery, ids, KAP_COUNT(ids)));
+    kap_cluster_set_owners(a->cluster, ids, kap_replog_view(a->delivery, ids, KAP_COUNT(ids)));
 }
 
 /* The last member that stops publishes what `aggregate` handlers have collected. Until then the other members do. */
 static void finish_topics(struct kap_alerts *a)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
-    if (!a->drained || a->finished || !kap_delivery_stats(a->delivery).leads ||
-        kap_delivery_view(a->delivery, ids, KAP_COUNT(ids)) > 1)
+    if (!a->drained || a->finished || !kap_replog_stats(a->delivery).leads ||
+        kap_replog_view(a->delivery, ids, KAP_COUNT(ids)) > 1)
         return;
     a->finished = true;
     kap_topics_finish(a->topics);
@@ -264,20 +264,20 @@ static void settle(void *arg)
     if (a->closed || !a->started)
         return;
     const int64_t now = kap_clock_mono(a->opts.clock);
-    if (kap_delivery_deadline(a->delivery) <= now) {
-        kap_delivery_tick(a->delivery);
+    if (kap_replog_deadline(a->delivery) <= now) {
+        kap_replog_tick(a->delivery);
         alerts_lease(a);
     }
     if (kap_topics_next(a->topics) <= now)
         kap_topics_tick(a->topics, now);
     finish_topics(a);
-    const int64_t delayed = alerts_submit_delayed(a, now), later = KAP_MIN(alerts_review(a, now), delayed);
+    const int64_t delayed = alerts_submit_delayed(a, now), later = KAP_MIN(alerts_reconcile(a, now), delayed);
     alerts_dispatch_all(a);
     const int64_t released = alerts_limit_tasks(a, now);
     set_owners(a);
-    if (a->drained && kap_delivery_stats(a->delivery).busy == 0)
+    if (a->drained && kap_replog_stats(a->delivery).busy == 0)
         finish_drain(a);
-    int64_t deadline = KAP_MIN(kap_delivery_deadline(a->delivery), KAP_MIN(kap_topics_next(a->topics), later));
+    int64_t deadline = KAP_MIN(kap_replog_deadline(a->delivery), KAP_MIN(kap_topics_next(a->topics), later));
     deadline = KAP_MIN(deadline, released);
     if (deadline == INT64_MAX) {
         uv_timer_stop(&a->timer);
@@ -393,7 +393,7 @@ static void on_drain_timer(uv_timer_t *timer)
 
 void kap_alerts_detach(struct kap_alerts *a)
 {
-    kap_delivery_detach(a->delivery);
+    kap_replog_detach(a->delivery);
     kap_topics_drop_collected(a->topics);
     a->standing = ALERTS_REMOVED;
     kap_alerts_stay(a);
@@ -414,7 +414,7 @@ void kap_alerts_tasks_ended(struct kap_alerts *a)
 
 void kap_alerts_stay(struct kap_alerts *a)
 {
-    kap_delivery_stay(a->delivery);
+    kap_replog_stay(a->delivery);
     kap_alerts_touch(a);
 }
 
@@ -425,7 +425,7 @@ void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *c
     a->drained_ctx = ctx;
     a->finished = false;
     alerts_read_all(a);
-    kap_delivery_leave(a->delivery);
+    kap_replog_leave(a->delivery);
     uv_timer_start(&a->drain_timer, on_drain_timer, (uint64_t)(for_ns / 1000000), 0);
     kap_alerts_touch(a);
 }
@@ -434,7 +434,7 @@ void kap_alerts_store(struct kap_alerts *a)
 {
     alerts_read_all(a);
     if (a->delivery && a->db)
-        kap_delivery_save(a->delivery);
+        kap_replog_save(a->delivery);
 }
 
 void kap_alerts_flush(struct kap_alerts *a)
@@ -447,7 +447,7 @@ void kap_alerts_flush(struct kap_alerts *a)
 static void store_if_needed(void *alerts)
 {
     struct kap_alerts *a = alerts;
-    if (!a->closed && kap_delivery_stats(a->delivery).will_store)
+    if (!a->closed && kap_replog_stats(a->delivery).will_store)
         kap_alerts_store(a);
 }
 
@@ -479,7 +479,7 @@ void kap_alerts_close(struct kap_alerts *a)
         kap_dispatch_stop(a->dispatch);
     if (a->delivery && a->db) {
         alerts_read_outcomes(a);
-        kap_delivery_save(a->delivery);
+        kap_replog_save(a->delivery);
     }
     kap_dispatch_free(a->dispatch);
     a->dispatch = NULL;
@@ -502,7 +502,7 @@ void kap_alerts_free(struct kap_alerts *a)
     kap_arena_free(a->names);
     kap_free(a->answered);
     alerts_links_free(a);
-    kap_delivery_free(a->delivery);
+    kap_replog_free(a->delivery);
     kap_topics_free(a->topics);
     kap_failing_free(a->failing);
     kap_silences_free(a->silences);
@@ -514,7 +514,7 @@ void kap_alerts_free(struct kap_alerts *a)
     kap_free(a);
 }
 
-struct kap_delivery *kap_alerts_delivery(struct kap_alerts *a)
+struct kap_replog *kap_alerts_delivery(struct kap_alerts *a)
 {
     return a->delivery;
 }
@@ -532,7 +532,7 @@ struct kap_silences *kap_alerts_silences(struct kap_alerts *a)
 void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
 {
     atomic_store(&a->members, n);
-    kap_delivery_members(a->delivery, members, n);
+    kap_replog_members(a->delivery, members, n);
     alerts_links_members(a);
     kap_alerts_touch(a);
 }
@@ -540,6 +540,6 @@ void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *memb
 void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes)
 {
     alerts_read_inbox(a); /* the member that has loaded the state also needs the events from before */
-    kap_delivery_message(a->delivery, member, bytes);
+    kap_replog_message(a->delivery, member, bytes);
     kap_alerts_touch(a);
 }

@@ -98,7 +98,7 @@ void kap_alerts_detach(struct kap_alerts *a);      /* this member was removed: t
 void kap_alerts_tasks_ended(struct kap_alerts *a); /* after that; any thread but the loop's */
 void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n);
 /* The replicated log, which also has the input of the cluster. After an input to it, kap_alerts_touch() has it processed. */
-struct kap_delivery *kap_alerts_delivery(struct kap_alerts *a);
+struct kap_replog *kap_alerts_delivery(struct kap_alerts *a);
 void kap_alerts_touch(struct kap_alerts *a);
 void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes);
 

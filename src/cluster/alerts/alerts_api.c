@@ -128,7 +128,7 @@ void kap_alerts_each_stuck_handler(struct kap_alerts *a, void (*fn)(void *ctx, c
 
 struct stats {
     struct kap_alerts *a;
-    struct kap_delivery_stats core;
+    struct kap_replog_stats core;
     uint64_t silenced;
     size_t dead_letters;
 };
@@ -136,7 +136,7 @@ struct stats {
 static void stats_on_loop(void *arg)
 {
     struct stats *s = arg;
-    s->core = kap_delivery_stats(s->a->delivery);
+    s->core = kap_replog_stats(s->a->delivery);
     s->silenced = s->a->silenced;
     s->dead_letters = kap_dead_letters_len(s->a->dead_letters);
 }

@@ -28,7 +28,7 @@ static void check_outbox(struct kap_alerts *a)
 int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns)
 {
     struct backpressure *b = &a->backpressure;
-    const struct kap_delivery_stats stats = kap_delivery_stats(a->delivery);
+    const struct kap_replog_stats stats = kap_replog_stats(a->delivery);
     check_outbox(a);
     b->is_at_risk = stats.at_risk >= (b->is_at_risk ? AT_RISK_MAX / 2 : AT_RISK_MAX);
     const bool waits_for_period = kap_backlog_blocks(&b->backlog, stats.submitted, stats.backlog, stats.unconfirmed,

@@ -1,17 +1,17 @@
 /* What the files of cluster/alerts share. They are the server's driver of the alert table (alerts/state/table.h).
  *
  *   alerts            the loop's timer, start and stop       alerts_inbox     events, commands and outcomes from other threads
- *   alerts_delivery   src/protocol/delivery and the disk     alerts_table     what the table asks of the leader
+ *   alerts_delivery   src/protocol/replicated_log and the disk     alerts_table     what the table asks of the leader
  *   alerts_changes    the thread for history and silences    alerts_upgrade   what release 0.2.0 has stored */
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_IMPL_H
 #define KAP_CLUSTER_ALERTS_ALERTS_IMPL_H
 
-#include "alerts/notify/failing.h"
+#include "alerts/notify/failing_events.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/alerts/backlog.h"
 #include "cluster/alerts/dead_letters.h"
-#include "protocol/delivery/delivery.h"
+#include "protocol/replicated_log/replog.h"
 #include "storage/alert_db.h"
 #include "config/definitions/silences.h"
 #include "base/lock.h"
@@ -53,12 +53,12 @@ struct kap_alerts {
     /* After its removal from a cluster, the alerts of this member are those of the others. It drops events until its
      * tasks are disabled, and reviews no row until it has new alerts, or has merged its rows with those of other members. */
     enum { ALERTS_OWN, ALERTS_REMOVED, ALERTS_RESTING } standing;
-    _Atomic bool decides;  /* kap_delivery_decides() */
+    _Atomic bool decides;  /* kap_replog_decides() */
     _Atomic bool is_woken; /* for the table, or it cannot be any more */
     struct cover *covers;  /* see alerts_changes.c; guarded by `lock` */
     struct kap_failing *failing;
     uint64_t silenced;
-    struct kap_delivery *delivery;
+    struct kap_replog *delivery;
     uint64_t shown_views; /* number of views when the cluster was last given the present one */
     struct kap_dispatch *dispatch;
     struct kap_dead_letters *dead_letters;
@@ -126,9 +126,9 @@ int64_t alerts_submit_delayed(struct kap_alerts *a, int64_t now_ns); /* returns 
 void alerts_executed(void *ctx, uint64_t number);
 
 /* alerts_table.c */
-struct kap_table_driver alerts_table_driver(struct kap_alerts *a);
-void alerts_execute(struct kap_alerts *a);                   /* the commands that this member has got as the leader */
-int64_t alerts_review(struct kap_alerts *a, int64_t now_ns); /* returns when to call it again */
+struct kap_alert_table_driver alerts_table_driver(struct kap_alerts *a);
+void alerts_execute(struct kap_alerts *a); /* the commands that this member has got as the leader */
+int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns); /* returns when to call it again */
 void alerts_note_result(struct kap_alerts *a, const struct kap_notification_result *r);
 
 /* alerts_backpressure.c: blocks or releases the tasks that raise events. Returns when to check again. */
@@ -149,7 +149,7 @@ void alerts_links_env(struct kap_alerts *a, const struct kap_handler_type *type,
 /* Stores new keys, with stored_lock held. Returns in how many milliseconds to call it again; 0: not by itself. */
 int64_t alerts_links_store(struct kap_alerts *a);
 
-/* alerts_recall.c: notes an event that was read from the outbox, in binary form. */
+/* alerts_remote_handlers.c: notes an event that was read from the outbox, in binary form. */
 void alerts_note_pending(struct kap_alerts *a, struct kap_str packed);
 /* Finds the handlers in the script of a task that does not run here. */
 enum kap_status alerts_recall_topic(struct kap_alerts *a, struct kap_str topic, struct kap_error *err);
@@ -159,10 +159,10 @@ void alerts_recall_script(struct kap_alerts *a, const struct kap_event *ev); /* 
 bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str blob);
 void alerts_convert_old(struct kap_alerts *a); /* when all states are loaded */
 
-/* alerts_delivery.c */
+/* alerts_replog.c */
 void alerts_delivery_new(struct kap_alerts *a);
 enum kap_status alerts_delivery_load(struct kap_alerts *a, struct kap_error *err);
-struct kap_delivery_event alerts_delivery_event(struct kap_event *ev); /* takes the reference */
+struct kap_replog_event alerts_delivery_event(struct kap_event *ev); /* takes the reference */
 /* Takes no reference. */
 void alerts_delivery_submit(struct kap_alerts *a, struct kap_event *ev);
 void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o);

@@ -4,7 +4,7 @@
 #include "alerts/state/group_event.h"
 #include "alerts/state/rule.h"
 #include "base/duration.h"
-#include "base/expect.h"
+#include "base/prefetch.h"
 #include "base/mem.h"
 
 #define ON_THE_WAY_MAX 128     /* most events queued for the loop, which processes them within milliseconds */
@@ -33,7 +33,7 @@ static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outco
         kap_failing_add(a->failing, o->ev, o->handler, kap_clock_wall(a->opts.clock));
     if (o->verdict == KAP_GIVE_UP)
         kap_dead_letters_add(a->dead_letters, o->ev, o->handler, o->error, kap_clock_wall(a->opts.clock));
-    if (o->verdict == KAP_RETRY && kap_delivery_decides(a->delivery)) /* other results come from the log */
+    if (o->verdict == KAP_RETRY && kap_replog_decides(a->delivery)) /* other results come from the log */
         kap_event_spread_result(o->ev, o->handler, KAP_RESULT_RETRYING, kap_clock_wall(a->opts.clock), note_failure, a);
     alerts_delivery_outcome(a, o);
 }
@@ -45,7 +45,7 @@ static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outc
     } else if (a->dispatch && o->verdict == KAP_SENT) {
         KAP_AUTO_BUF struct kap_buf command = { 0 };
         kap_command_replayed(o->ev, o->handler, &command);
-        (void)kap_delivery_command(a->delivery, kap_buf_str(&command));
+        (void)kap_replog_command(a->delivery, kap_buf_str(&command));
     }
     KAP_GROW(a->answered, a->answered_cap, a->nanswered + 1);
     a->answered[a->nanswered++] = *o;
@@ -75,13 +75,13 @@ static void process_outcomes(struct kap_alerts *a, struct kap_dispatch_outcome *
     kap_clock_hold();
     for (size_t i = 0; i < n; i++) {
         if (i + 1 < n)
-            kap_expect_change(outcomes[i + 1].ev);
+            kap_prefetch_for_write(outcomes[i + 1].ev);
         process_outcome(a, &outcomes[i]);
     }
     kap_clock_let_go();
     kap_free(outcomes);
     if (n && !a->closed)
-        kap_delivery_tick(a->delivery); /* starts deliveries that waited for these outcomes */
+        kap_replog_tick(a->delivery); /* starts deliveries that waited for these outcomes */
     alerts_dispatch_all(a);
 }
 
@@ -159,7 +159,7 @@ static void pass_command(struct kap_alerts *a, const struct command *c)
 {
     if (c->is_of_node)
         (void)alerts_submit_delayed(a, INT64_MAX);
-    const uint64_t number = kap_delivery_command(a->delivery, kap_strn(c->bytes, c->n));
+    const uint64_t number = kap_replog_command(a->delivery, kap_strn(c->bytes, c->n));
     if (number == 0)
         kap_log_often(KAP_LOG_ERROR, "alert", "a posted alert or a request was lost: too many wait for the leader");
     a->commanded = number ? number : UINT64_MAX;
@@ -315,7 +315,7 @@ static void number_events(void *arg)
     struct awaited *w = arg;
     alerts_read_inbox(w->a);
     if (!w->a->closed)
-        w->number = kap_delivery_flush(w->a->delivery);
+        w->number = kap_replog_flush(w->a->delivery);
     kap_alerts_touch(w->a);
 }
 

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/url.h"
-#include "config/definitions/answers.h"
+#include "config/definitions/action_links.h"
 #include "tasks/rule_facts.h"
 
 #define AGAIN_NS KAP_MINUTE /* after the store has refused a key */
@@ -65,14 +65,14 @@ static bool make_token(void *ctx, const struct kap_link_env *links, const struct
 {
     struct kap_alerts *a = ctx;
     const int64_t now_ns = kap_clock_wall(a->opts.clock);
-    struct kap_answer answer = { .receiver = kap_answer_receiver(links->handler),
-                                 .covers_incident = links->is_incident };
+    struct kap_action_link answer = { .receiver = kap_action_link_receiver(links->handler),
+                                      .covers_incident = links->is_incident };
     kap_lock(&a->links.lock);
     struct kap_users *users = links->handler.n ? a->links.users : NULL;
     if (users) {
-        answer.alert = kap_answer_alert(ev->topic, ev->id);
-        answer.state = kap_answer_state(users, a->silences, a->topics, ev->topic, ev->id, now_ns);
-        if (!kap_answer_sign(users, &answer, now_ns / KAP_S, ret))
+        answer.alert = kap_action_link_alert(ev->topic, ev->id);
+        answer.state = kap_action_link_state(users, a->silences, a->topics, ev->topic, ev->id, now_ns);
+        if (!kap_action_link_sign(users, &answer, now_ns / KAP_S, ret))
             a->links.has_new_key = true;
     }
     kap_unlock(&a->links.lock);
@@ -103,7 +103,7 @@ int64_t alerts_links_store(struct kap_alerts *a)
     if (now_ns < a->links.again_ns)
         return (a->links.again_ns - now_ns) / KAP_MS + 1;
     a->links.has_new_key = false;
-    if (kap_answer_keys_store(a->links.users, kap_clock_wall(a->opts.clock) / KAP_S, &err) == KAP_OK)
+    if (kap_action_link_keys_store(a->links.users, kap_clock_wall(a->opts.clock) / KAP_S, &err) == KAP_OK)
         return 0;
     kap_log(KAP_LOG_WARN, "alert", "links in notifications work on this member only: the store refuses their key",
             kap_kv_s("err", err.msg));

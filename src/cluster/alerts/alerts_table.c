@@ -13,18 +13,18 @@
 static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
 {
     const struct kap_alerts *a = ctx;
-    struct kap_delivery_event e = alerts_delivery_event(kap_event_ref(ev));
+    struct kap_replog_event e = alerts_delivery_event(kap_event_ref(ev));
     e.nth = ev->nth;
     e.note = note;
     e.is_owed |= kap_is_contact(handler) || ev->nth == KAP_NTH_ACKNOWLEDGEMENT;
-    kap_delivery_notify(a->delivery, &e, &handler, handler.n > 0);
+    kap_replog_notify(a->delivery, &e, &handler, handler.n > 0);
 }
 
 static void changed(void *ctx, struct kap_row_name row, int64_t time_ns)
 {
     const struct kap_alerts *a = ctx;
     struct kap_event_state state;
-    kap_delivery_state_changed(a->delivery, row.topic, row.id, time_ns);
+    kap_replog_state_changed(a->delivery, row.topic, row.id, time_ns);
     if (a->db && !kap_topics_state(a->topics, row.topic, row.id, &state, NULL))
         kap_alert_db_drop_state(a->db, row.topic, row.id);
 }
@@ -32,8 +32,8 @@ static void changed(void *ctx, struct kap_row_name row, int64_t time_ns)
 static void raise_event(void *ctx, struct kap_event *ev)
 {
     const struct kap_alerts *a = ctx;
-    const struct kap_delivery_event e = alerts_delivery_event(kap_event_ref(ev));
-    kap_delivery_accept(a->delivery, &e);
+    const struct kap_replog_event e = alerts_delivery_event(kap_event_ref(ev));
+    kap_replog_accept(a->delivery, &e);
 }
 
 /* The leader executes its own command directly. In the queue it would count as a new alert, with which a member that was removed
@@ -41,22 +41,22 @@ static void raise_event(void *ctx, struct kap_event *ev)
 static void pass_command(void *ctx, struct kap_str command)
 {
     struct kap_alerts *a = ctx;
-    if (kap_delivery_decides(a->delivery)) {
+    if (kap_replog_decides(a->delivery)) {
         kap_topics_execute(a->topics, command);
         return;
     }
-    (void)kap_delivery_flush(a->delivery); /* The command would overtake the events that were not offered yet. */
+    (void)kap_replog_flush(a->delivery); /* The command would overtake the events that were not offered yet. */
     kap_alerts_send_command(a, command);
 }
 
 static bool has_followers(void *ctx)
 {
-    return kap_delivery_is_read(((const struct kap_alerts *)ctx)->delivery);
+    return kap_replog_is_read(((const struct kap_alerts *)ctx)->delivery);
 }
 
 static bool has_pending(void *ctx, struct kap_row_name row)
 {
-    return kap_delivery_has_pending(((const struct kap_alerts *)ctx)->delivery, row.topic, row.id);
+    return kap_replog_has_pending(((const struct kap_alerts *)ctx)->delivery, row.topic, row.id);
 }
 
 static void report_result(const struct kap_alerts *a, const struct kap_notification_result *r)
@@ -77,7 +77,7 @@ void alerts_note_result(struct kap_alerts *a, const struct kap_notification_resu
     if (kap_history_is_watched(a->opts.history))
         report_result(a, r);
     if (r->result == KAP_RESULT_RETRYING && kap_topics_state(a->topics, r->row.topic, r->row.id, &state, NULL))
-        kap_delivery_state_changed(a->delivery, r->row.topic, r->row.id, state.time_ns);
+        kap_replog_state_changed(a->delivery, r->row.topic, r->row.id, state.time_ns);
 }
 
 /* --- tasks and incidents --- */
@@ -121,7 +121,7 @@ static size_t elders(void *ctx, const struct kap_listed_alert *alert, struct kap
     size_t n = 0;
     kap_incidents_lock(all);
     const struct kap_incident *in = kap_incidents_at(all, alert->id, alert->open_ns);
-    for (const struct kap_problem *p = in ? in->first : NULL; p && n < most && p->begun_ns <= alert->open_ns;
+    for (const struct kap_incident_alert *p = in ? in->first : NULL; p && n < most && p->begun_ns <= alert->open_ns;
          p = p->next)
         if (!p->ended_ns && !kap_str_eq(p->id, alert->id))
             ret[n++] = (struct kap_row_name){ kap_sym_str(p->topic), kap_arena_str(arena, p->id) };
@@ -137,8 +137,8 @@ static struct kap_storm storm(void *ctx, const struct kap_listed_alert *alert)
     const struct kap_incident *in = kap_incidents_of(all, alert);
     if (in && in->has_place)
         ret.key = (uint32_t)(kap_str_hash(kap_str(in->id)) ^ kap_str_hash(alert->task)) | 1;
-    for (const struct kap_problem *p = ret.key && alert->level == KAP_LEVEL_OK ? in->first : NULL; p && !ret.has_others;
-         p = p->next)
+    for (const struct kap_incident_alert *p = ret.key && alert->level == KAP_LEVEL_OK ? in->first : NULL;
+         p && !ret.has_others; p = p->next)
         ret.has_others = !p->ended_ns && kap_str_eq(kap_sym_str(p->task), alert->task) && !kap_str_eq(p->id, alert->id);
     kap_incidents_unlock(all);
     return ret;
@@ -163,45 +163,45 @@ static void wake(void *ctx)
 void alerts_execute(struct kap_alerts *a)
 {
     struct kap_str command;
-    while (kap_delivery_next_command(a->delivery, &command)) {
+    while (kap_replog_next_command(a->delivery, &command)) {
         kap_topics_execute(a->topics, command);
         if (a->standing == ALERTS_RESTING)
             a->standing = ALERTS_OWN;
-        kap_delivery_command_done(a->delivery);
+        kap_replog_command_done(a->delivery);
     }
 }
 
-int64_t alerts_review(struct kap_alerts *a, int64_t now_ns)
+int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns)
 {
-    const bool decides = kap_delivery_decides(a->delivery);
+    const bool decides = kap_replog_decides(a->delivery);
     if (decides != a->decides) {
         a->decides = decides;
         kap_alert_changes_wake(a->changes);
     }
-    if (!decides && !kap_delivery_stats(a->delivery).leads)
+    if (!decides && !kap_replog_stats(a->delivery).leads)
         kap_topics_follows(a->topics);
     struct kap_str view[2];
-    if (a->standing == ALERTS_RESTING && a->members > 1 && kap_delivery_view(a->delivery, view, KAP_COUNT(view)) > 1)
+    if (a->standing == ALERTS_RESTING && a->members > 1 && kap_replog_view(a->delivery, view, KAP_COUNT(view)) > 1)
         a->standing = ALERTS_OWN;
     alerts_execute(a);
     const int64_t wait_ns = kap_topics_run(a->topics, decides && a->standing == ALERTS_OWN);
     return wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns;
 }
 
-struct kap_table_driver alerts_table_driver(struct kap_alerts *a)
+struct kap_alert_table_driver alerts_table_driver(struct kap_alerts *a)
 {
-    return (struct kap_table_driver){ .ctx = a,
-                                      .notify = notify,
-                                      .changed = changed,
-                                      .raise = raise_event,
-                                      .command = pass_command,
-                                      .has_followers = has_followers,
-                                      .has_pending = has_pending,
-                                      .wake = wake,
-                                      .recall = recall,
-                                      .task = task,
-                                      .graph = graph,
-                                      .elders = elders,
-                                      .storm = storm,
-                                      .cover = alerts_cover };
+    return (struct kap_alert_table_driver){ .ctx = a,
+                                            .notify = notify,
+                                            .changed = changed,
+                                            .raise = raise_event,
+                                            .command = pass_command,
+                                            .has_followers = has_followers,
+                                            .has_pending = has_pending,
+                                            .wake = wake,
+                                            .recall = recall,
+                                            .task = task,
+                                            .graph = graph,
+                                            .elders = elders,
+                                            .storm = storm,
+                                            .cover = alerts_cover };
 }

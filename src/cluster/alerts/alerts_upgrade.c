@@ -57,7 +57,7 @@ static void convert_contact(struct kap_alerts *a, struct kap_str key, const stru
     const struct old_record *began = kap_map_get(a->old->by_key, kap_buf_str(&began_key));
     if (one != began && (!began || one->at_ns >= began->at_ns) &&
         kap_topics_convert_contact(a->topics, row, contact, one->level, one->at_ns))
-        kap_delivery_store_state(a->delivery, row.topic, row.id);
+        kap_replog_store_state(a->delivery, row.topic, row.id);
 }
 
 /* The store keeps the order of its changes, so the records go only when the rows are on disk. */
@@ -67,7 +67,7 @@ static void convert_contacts(struct kap_alerts *a)
     void *one;
     for (size_t i = 0; kap_map_next(a->old->by_key, &i, &key, &one);)
         convert_contact(a, key, one);
-    kap_delivery_save(a->delivery);
+    kap_replog_save(a->delivery);
     kap_alert_db_drop_topic(a->db, KAP_STR(NOTIFIED));
 }
 
@@ -81,7 +81,7 @@ static bool convert_ends(struct kap_alerts *a, struct kap_str data)
         const struct kap_str topic = kap_snap_get_bytes(&r), id = kap_snap_get_bytes(&r);
         const int64_t ends_ns = kap_snap_get_i64(&r);
         if (!r.bad && kap_topics_convert_expiry(a->topics, (struct kap_row_name){ topic, id }, ends_ns))
-            kap_delivery_store_state(a->delivery, topic, id);
+            kap_replog_store_state(a->delivery, topic, id);
     }
     return !r.bad;
 }
@@ -99,7 +99,7 @@ static void convert_file(struct kap_alerts *a)
         n = fread(kap_buf_reserve(&all, 65536), 1, 65536, f);
     (void)fclose(f);
     const bool is_whole = convert_ends(a, kap_buf_str(&all));
-    kap_delivery_save(a->delivery);
+    kap_replog_save(a->delivery);
     if (!is_whole)
         kap_damage_move(
             path, "end times of alerts that other programs have posted are lost, until these programs repeat them");

@@ -20,7 +20,7 @@ struct kap_backlog {
     bool is_long;
 };
 
-/* `raised`: all events so far. `waiting`: the backlog. `unconfirmed`: see struct kap_delivery_stats.
+/* `raised`: all events so far. `waiting`: the backlog. `unconfirmed`: see struct kap_replog_stats.
  * True: tasks wait until it is short, or the period ends. */
 bool kap_backlog_blocks(struct kap_backlog *b, uint64_t raised, uint64_t waiting, uint64_t unconfirmed, int64_t now_ns);
 

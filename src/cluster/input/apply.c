@@ -1,5 +1,5 @@
 /* The thread that passes the entries to the engine. A write is answered here too, so the tasks of this member have it then. */
-#include "cluster/input/order_impl.h"
+#include "cluster/input/cluster_input_impl.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -15,22 +15,22 @@ enum {
 
 /* ---- the queue ---- */
 
-struct order_item *order_item_new(int kind, struct kap_str bytes)
+struct cluster_input_item *cluster_input_item_new(int kind, struct kap_str bytes)
 {
-    struct order_item *item = kap_alloc(sizeof *item + bytes.n);
-    *item = (struct order_item){ .kind = kind, .n = bytes.n };
+    struct cluster_input_item *item = kap_alloc(sizeof *item + bytes.n);
+    *item = (struct cluster_input_item){ .kind = kind, .n = bytes.n };
     if (bytes.n)
         memcpy(item->bytes, bytes.p, bytes.n);
     return item;
 }
 
-static size_t size_of(const struct order_item *item)
+static size_t size_of(const struct cluster_input_item *item)
 {
     return sizeof *item + item->n;
 }
 
 /* Under the lock, as is the next one. */
-static void add_item(struct kap_order *o, struct order_item *item)
+static void add_item(struct kap_cluster_input *o, struct cluster_input_item *item)
 {
     item->next = NULL;
     *(o->items ? &o->last_item->next : &o->items) = item;
@@ -39,34 +39,34 @@ static void add_item(struct kap_order *o, struct order_item *item)
 }
 
 /* This member then continues as if it had been away. */
-static void drop_entries(struct kap_order *o)
+static void drop_entries(struct kap_cluster_input *o)
 {
     o->item_bytes = 0;
-    for (struct order_item *item = KAP_STEAL(o->items), *next; item; item = next) {
+    for (struct cluster_input_item *item = KAP_STEAL(o->items), *next; item; item = next) {
         next = item->next;
         if (item->kind == ITEM_ENTRY)
             kap_free(item);
         else
             add_item(o, item);
     }
-    struct order_item *joined = order_item_new(ITEM_JOINED, KAP_STR(""));
+    struct cluster_input_item *joined = cluster_input_item_new(ITEM_JOINED, KAP_STR(""));
     joined->epoch = ++o->epoch;
     add_item(o, joined);
 }
 
 static void report_full(void *order)
 {
-    struct kap_order *o = order;
+    struct kap_cluster_input *o = order;
     if (o->is_closed)
         return;
     kap_lock(&o->lock);
     const bool is_full = o->item_bytes >= FULL_BYTES;
     kap_unlock(&o->lock);
-    kap_delivery_set_full(o->delivery, is_full);
+    kap_replog_set_full(o->delivery, is_full);
     kap_alerts_touch(o->opts.alerts);
 }
 
-void order_queue(struct kap_order *o, struct order_item *item)
+void cluster_input_queue(struct kap_cluster_input *o, struct cluster_input_item *item)
 {
     kap_lock(&o->lock);
     const bool is_taken = !o->is_stopping, was_full = o->item_bytes >= FULL_BYTES;
@@ -83,18 +83,18 @@ void order_queue(struct kap_order *o, struct order_item *item)
         kap_log_often(KAP_LOG_ERROR, "cluster",
                       "the tasks of this member do not keep up with those of the others, and miss points");
     if (!is_taken && item->committed)
-        order_answer(o, item->committed, true);
+        cluster_input_answer(o, item->committed, true);
     if (!is_taken)
         kap_free(item);
 }
 
 /* NULL: the thread is to end. */
-static struct order_item *take_item(struct kap_order *o)
+static struct cluster_input_item *take_item(struct kap_cluster_input *o)
 {
     kap_lock(&o->lock);
     while (!o->items && !o->is_stopping)
         kap_cond_wait(&o->has_items, &o->lock);
-    struct order_item *item = o->items;
+    struct cluster_input_item *item = o->items;
     if (item) {
         const bool was_full = o->item_bytes >= FULL_BYTES;
         o->items = item->next;
@@ -106,7 +106,7 @@ static struct order_item *take_item(struct kap_order *o)
     return item;
 }
 
-static bool is_stopping(struct kap_order *o)
+static bool is_stopping(struct kap_cluster_input *o)
 {
     kap_lock(&o->lock);
     const bool stops = o->is_stopping;
@@ -114,7 +114,7 @@ static bool is_stopping(struct kap_order *o)
     return stops;
 }
 
-bool order_pause(struct kap_order *o, int64_t ns)
+bool cluster_input_pause(struct kap_cluster_input *o, int64_t ns)
 {
     kap_sleep(ns);
     return !is_stopping(o);
@@ -128,7 +128,7 @@ static void wake(void *sem)
 }
 
 /* A stop does not wait for room: what is queued here is limited as well, and other members have committed it. */
-static void await_room(struct kap_order *o, const struct kap_input *in)
+static void await_room(struct kap_cluster_input *o, const struct kap_input *in)
 {
     while (!is_stopping(o) && !kap_engine_has_room(o->opts.engine, in, wake, &o->room)) {
         kap_sem_wait(&o->room);
@@ -136,37 +136,38 @@ static void await_room(struct kap_order *o, const struct kap_input *in)
     }
 }
 
-static struct kap_input *parse(struct kap_order *o, struct kap_str bytes)
+static struct kap_input *parse(struct kap_cluster_input *o, struct kap_str bytes)
 {
     struct kap_input *in = NULL;
     struct kap_write w;
     struct kap_error err;
     size_t n;
-    if (bytes.n && order_read_write(bytes, &w) && kap_engine_parse(o->opts.engine, &w, &in, &n, &err) != KAP_OK)
+    if (bytes.n && cluster_input_read_write(bytes, &w) && kap_engine_parse(o->opts.engine, &w, &in, &n, &err) != KAP_OK)
         kap_log_often(KAP_LOG_ERROR, "cluster", "points of the cluster were refused here", kap_kv_n("database", w.db),
                       kap_kv_s("err", err.msg));
     if (in)
-        kap_input_set_bookmark(in, order_read_trailer(bytes).bookmark);
+        kap_input_set_bookmark(in, cluster_input_read_trailer(bytes).bookmark);
     return in;
 }
 
 /* Returns how many of them are from clients. Missed points are from an input log, and have no trailer. */
-static size_t remove_copies(struct kap_order *o, struct kap_str bytes, struct kap_line_batch *b, int64_t position_ns)
+static size_t remove_copies(struct kap_cluster_input *o, struct kap_str bytes, struct kap_line_batch *b,
+                            int64_t position_ns)
 {
     const size_t n = b->n;
     const bool is_missed = o->merge.exchange.from != NULL;
-    const struct order_trailer trailer = order_read_trailer(bytes);
-    KAP_AUTO_FREE struct kap_mark *marks = is_missed ? kap_known_keep_missing(&o->merge.exchange, b)
-                                                     : kap_marks_read(trailer.marks, n);
-    const struct kap_known_entry e = { position_ns, marks,
-                                       trailer.size || is_missed ? KAP_HASH_CURRENT : KAP_HASH_FORMER,
-                                       .is_resent = bytes.p[0] & ORDER_RESENT };
-    order_watch_dated(o, b, &e, trailer.sender);
+    const struct cluster_input_trailer trailer = cluster_input_read_trailer(bytes);
+    KAP_AUTO_FREE struct kap_dedup_marker *marks = is_missed ? kap_dedup_window_keep_missing(&o->merge.exchange, b)
+                                                             : kap_dedup_markers_read(trailer.marks, n);
+    const struct kap_dedup_window_entry e = { position_ns, marks,
+                                              trailer.size || is_missed ? KAP_HASH_CURRENT : KAP_HASH_FORMER,
+                                              .is_resent = bytes.p[0] & CLUSTER_INPUT_RESENT };
+    cluster_input_watch_dated(o, b, &e, trailer.sender);
     if (o->known)
-        kap_known_add(o->known, b, &e);
+        kap_dedup_window_add(o->known, b, &e);
     const size_t copies = is_missed ? 0 : n - b->n;
     for (size_t i = 0; i < o->merge.nformer; i++)
-        kap_known_remove_from(o->merge.former[i], b, &e);
+        kap_dedup_window_remove_from(o->merge.former[i], b, &e);
     o->received++;
     o->repeated += b->n < n;
     return copies;
@@ -183,7 +184,7 @@ static bool is_set_aside(const struct kap_work *entry)
 }
 
 /* Points whose position is not their time count as a gap too, as a recovery could not place the timers between them. */
-static void note_gap(struct kap_order *o, struct kap_str bytes, const struct kap_entry_time *at)
+static void note_gap(struct kap_cluster_input *o, struct kap_str bytes, const struct kap_entry_time *at)
 {
     const bool is_ahead = bytes.n && at->position_ns > at->clock_ns;
     if (o->opts.log && (!o->has_entries || is_ahead))
@@ -191,51 +192,52 @@ static void note_gap(struct kap_order *o, struct kap_str bytes, const struct kap
     o->has_entries = true;
 }
 
-void order_apply(struct kap_order *o, struct kap_str bytes, uint64_t digest, const struct kap_entry_time *at)
+void cluster_input_apply(struct kap_cluster_input *o, struct kap_str bytes, uint64_t digest,
+                         const struct kap_entry_time *at)
 {
-    const int64_t run_ns = order_read_change(bytes);
-    const struct kap_work entry = order_work_on(bytes, digest);
+    const int64_t run_ns = cluster_input_read_change(bytes);
+    const struct kap_work entry = cluster_input_work_on(bytes, digest);
     KAP_WORK_ON(work, entry.kind, { entry.parts[0] }, entry.version);
     note_gap(o, bytes, at);
-    const bool is_notice = order_apply_notice(o, bytes, at->clock_ns);
+    const bool is_notice = cluster_input_apply_control_entry(o, bytes, at->clock_ns);
     struct kap_input *in = run_ns || is_notice || is_set_aside(&work) ? NULL : parse(o, bytes);
     if (in)
         await_room(o, in);
     kap_lock(&o->known_lock);
     if (in)
-        order_count_copies(o, bytes, remove_copies(o, bytes, kap_input_points(in), at->position_ns));
+        cluster_input_count_copies(o, bytes, remove_copies(o, bytes, kap_input_points(in), at->position_ns));
     kap_engine_apply(o->opts.engine, in, at);
     o->applied_ns = at->position_ns;
     o->clock_ns = at->clock_ns;
-    o->known_since_ns = o->known ? kap_known_since(o->known) : at->position_ns;
+    o->known_since_ns = o->known ? kap_dedup_window_since(o->known) : at->position_ns;
     kap_unlock(&o->known_lock);
     if (run_ns < 0)
-        order_apply_sideloads(bytes, at);
+        cluster_input_apply_sideloads(bytes, at);
     else if (run_ns)
-        kap_handover_change_is_due(o->handover, run_ns);
+        kap_transfer_change_is_due(o->state_transfer, run_ns);
 }
 
-static void forget_points(struct kap_order *o)
+static void forget_points(struct kap_cluster_input *o)
 {
     kap_lock(&o->known_lock);
-    kap_known_free(KAP_STEAL(o->known));
+    kap_dedup_window_free(KAP_STEAL(o->known));
     kap_unlock(&o->known_lock);
 }
 
-static void process(struct kap_order *o, struct order_item *item)
+static void process(struct kap_cluster_input *o, struct cluster_input_item *item)
 {
     switch (item->kind) {
     case ITEM_ENTRY:
-        if (order_needs_merge(&o->merge, item->at.position_ns))
-            order_begin_merge(o, &item->at);
+        if (cluster_input_needs_merge(&o->merge, item->at.position_ns))
+            cluster_input_begin_merge(o, &item->at);
         if (!o->merge.is_abandoned)
-            order_apply(o, kap_strn(item->bytes, item->n), item->digest, &item->at);
+            cluster_input_apply(o, kap_strn(item->bytes, item->n), item->digest, &item->at);
         break;
     case ITEM_ANSWER:
         if (o->merge.is_abandoned)
-            order_repeat_or_refuse_write(o, item->committed);
+            cluster_input_repeat_or_refuse_write(o, item->committed);
         else
-            order_answer(o, item->committed, true);
+            cluster_input_answer(o, item->committed, true);
         break;
     case ITEM_BEGAN:
     case ITEM_JOINED:
@@ -243,26 +245,26 @@ static void process(struct kap_order *o, struct order_item *item)
         o->merge.is_abandoned = false;
         o->merge.is_due = item->kind == ITEM_JOINED;
         if (item->kind == ITEM_BEGAN)
-            order_end_merge(o);
+            cluster_input_end_merge(o);
         break;
-    case ITEM_MEMBERS: order_recall_points(o, item->at.position_ns); break;
+    case ITEM_MEMBERS: cluster_input_recall_points(o, item->at.position_ns); break;
     case ITEM_ALONE:
-        order_end_merge(o);
+        cluster_input_end_merge(o);
         forget_points(o);
         o->has_entries = false;
         break;
     }
-    order_continue_merge(o);
+    cluster_input_continue_merge(o);
 }
 
-void *order_apply_all(void *order)
+void *cluster_input_apply_all(void *order)
 {
-    struct kap_order *o = order;
-    for (struct order_item *item; (item = take_item(o)); kap_free(item))
+    struct kap_cluster_input *o = order;
+    for (struct cluster_input_item *item; (item = take_item(o)); kap_free(item))
         process(o, item);
-    kap_known_free(KAP_STEAL(o->merge.theirs));
-    order_drop_former(&o->merge);
-    order_store_known_at_stop(o);
+    kap_dedup_window_free(KAP_STEAL(o->merge.theirs));
+    cluster_input_drop_former(&o->merge);
+    cluster_input_store_known_at_stop(o);
     forget_points(o);
     return NULL;
 }

@@ -1,6 +1,6 @@
 /* The settings of `kapacitor-ctl forwarding` and `equal-points`: definitions of the kind DATABASE. A database with the defaults has
  * none. In a definition "forward" is true unless it is given. */
-#include "cluster/input/order_impl.h"
+#include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
 #include "base/problems.h"
@@ -36,14 +36,14 @@ static bool list_database(void *listing, struct kap_str id, struct kap_str text)
     return true;
 }
 
-static enum kap_status list_databases(struct kap_order *o, kap_database_fn fn, void *ctx)
+static enum kap_status list_databases(struct kap_cluster_input *o, kap_database_fn fn, void *ctx)
 {
     struct kap_error err;
     return kap_definitions_each(o->opts.definitions, KAP_DEFINITION_DATABASE, list_database,
                                 &(struct listing){ fn, ctx }, &err);
 }
 
-void kap_order_each_database(struct kap_order *o, kap_database_fn fn, void *ctx)
+void kap_cluster_input_each_database(struct kap_cluster_input *o, kap_database_fn fn, void *ctx)
 {
     (void)list_databases(o, fn, ctx);
 }
@@ -55,7 +55,7 @@ static void add_database(void *map, struct kap_str name, struct kap_database_set
     kap_map_put(map, name, copy);
 }
 
-void order_free_by_database(struct kap_map *map)
+void cluster_input_free_by_database(struct kap_map *map)
 {
     void *value;
     for (size_t i = 0; map && kap_map_next(map, &i, NULL, &value);)
@@ -63,7 +63,7 @@ void order_free_by_database(struct kap_map *map)
     kap_map_free(map);
 }
 
-static void read_databases(struct kap_order *o)
+static void read_databases(struct kap_cluster_input *o)
 {
     struct kap_map *all = kap_map_new();
     if (list_databases(o, add_database, all) == KAP_OK) {
@@ -73,24 +73,24 @@ static void read_databases(struct kap_order *o)
         kap_unlock(&o->lock);
         all = former;
     }
-    order_free_by_database(all);
+    cluster_input_free_by_database(all);
 }
 
 static void on_change(void *order, enum kap_definition_kind kind, struct kap_str id, bool remote)
 {
     read_databases(order);
-    if (order_get_database(order, id).equal_points != KAP_EQUAL_POINTS_AUTO)
+    if (cluster_input_get_database(order, id).equal_points != KAP_EQUAL_POINTS_AUTO)
         kap_problem_end(KAP_PROBLEM_LINES_WITHOUT_TIME, id);
 }
 
-enum kap_status order_watch_databases(struct kap_order *o, struct kap_error *err)
+enum kap_status cluster_input_watch_databases(struct kap_cluster_input *o, struct kap_error *err)
 {
     static const struct kap_definition_type type = { .changed = on_change };
     read_databases(o);
     return kap_definitions_register(o->opts.definitions, KAP_DEFINITION_DATABASE, &type, o, err);
 }
 
-struct kap_database_settings order_get_database(struct kap_order *o, struct kap_str database)
+struct kap_database_settings cluster_input_get_database(struct kap_cluster_input *o, struct kap_str database)
 {
     kap_lock(&o->lock);
     const struct kap_database_settings *found = o->databases ? kap_map_get(o->databases, database) : NULL;
@@ -99,15 +99,16 @@ struct kap_database_settings order_get_database(struct kap_order *o, struct kap_
     return settings;
 }
 
-bool order_is_forwarded(struct kap_order *o, struct kap_str database)
+bool cluster_input_is_forwarded(struct kap_cluster_input *o, struct kap_str database)
 {
-    return order_get_database(o, database).forwards;
+    return cluster_input_get_database(o, database).forwards;
 }
 
-enum kap_status kap_order_set_database(struct kap_order *o, struct kap_str database, const bool *forwards,
-                                       const enum kap_equal_points *equal_points, struct kap_error *err)
+enum kap_status kap_cluster_input_set_database(struct kap_cluster_input *o, struct kap_str database,
+                                               const bool *forwards, const enum kap_equal_points *equal_points,
+                                               struct kap_error *err)
 {
-    const struct kap_database_settings was = order_get_database(o, database);
+    const struct kap_database_settings was = cluster_input_get_database(o, database);
     const struct kap_database_settings is = { forwards ? *forwards : was.forwards,
                                               equal_points ? *equal_points : was.equal_points };
     if (!equal_points && !is.forwards && !was.forwards)

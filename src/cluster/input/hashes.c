@@ -1,6 +1,6 @@
 #include "cluster/input/hashes.h"
 
-#include "base/expect.h"
+#include "base/prefetch.h"
 
 enum { FETCH_AHEAD = 64 }; /* points */
 
@@ -101,8 +101,8 @@ static __attribute__((noinline)) size_t hash_numbers(const struct kap_line_batch
     for (const uint32_t nfields = h->shape->n; i < b->n && has_shape(h, &b->points[i]); i++) {
         const union kap_cell *cells = b->cells + b->points[i].first;
         uint64_t sum = 0;
-        kap_expect(b->points + i + FETCH_AHEAD); /* another processor may have parsed them */
-        kap_expect(cells + (size_t)2 * FETCH_AHEAD);
+        kap_prefetch(b->points + i + FETCH_AHEAD); /* another processor may have parsed them */
+        kap_prefetch(cells + (size_t)2 * FETCH_AHEAD);
         for (uint32_t k = 0; k < nfields; k++)
             sum += hash_value(h->is_former, h->of_fields[k], (uint64_t)cells[k].i);
         ret[i] = arrival_of(h, &b->points[i], sum);
@@ -132,10 +132,10 @@ void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version versi
     }
 }
 
-struct kap_arrival kap_hash_key(const struct kap_arrival *p, const struct kap_mark *m)
+struct kap_arrival kap_hash_key(const struct kap_arrival *p, const struct kap_dedup_marker *m)
 {
     const uint64_t salt = scramble_bits((uint64_t)m->kind << 32 | m->origin);
-    const bool is_timeless = m->kind == KAP_MARK_TIMELESS;
+    const bool is_timeless = m->kind == KAP_DEDUP_MARKER_TIMELESS;
     return (struct kap_arrival){ .hash = p->hash + salt - (is_timeless ? scramble_bits((uint64_t)p->time_ns) : 0),
                                  .time_ns = is_timeless ? 0 : p->time_ns,
                                  .stream = p->stream ^ (uint32_t)salt };

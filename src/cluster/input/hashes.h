@@ -4,7 +4,7 @@
 #define KAP_CLUSTER_INPUT_HASHES_H
 
 #include "base/data/line.h"
-#include "cluster/input/marks.h"
+#include "cluster/input/dedup_markers.h"
 
 struct kap_arrival {
     uint64_t hash; /* of the whole point */
@@ -18,6 +18,6 @@ enum kap_hash_version { KAP_HASH_CURRENT, KAP_HASH_FORMER, KAP_HASH_VERSIONS };
 /* One for each point. Only `hash` depends on the version. */
 void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version version, struct kap_arrival *ret);
 /* What a timeless or looped point is compared by: its content without the time, or with the origin. */
-struct kap_arrival kap_hash_key(const struct kap_arrival *p, const struct kap_mark *m);
+struct kap_arrival kap_hash_key(const struct kap_arrival *p, const struct kap_dedup_marker *m);
 
 #endif

@@ -1,19 +1,19 @@
 /* The responses to requests of tasks, in the input log. After a crash of all members no memory has them, and a task that continues
  * from its checkpoint could not tell the requests that were made from those that it still has to make. */
-#include "cluster/input/order_impl.h"
+#include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
 #include "base/timeouts.h"
 #include "inputs/log/feed.h"
-#include "protocol/delivery/calls.h"
+#include "protocol/replicated_log/calls.h"
 
 /* The log is closed soon after a stop, while the loop still runs. Under the lock. */
-static bool has_log(const struct kap_order *o)
+static bool has_log(const struct kap_cluster_input *o)
 {
     return o->opts.log && o->opts.stores_responses && !o->is_stopping;
 }
 
-void order_store_responses_from(struct kap_order *o, int64_t position_ns)
+void cluster_input_store_responses_from(struct kap_cluster_input *o, int64_t position_ns)
 {
     kap_lock(&o->lock);
     if (has_log(o))
@@ -21,16 +21,16 @@ void order_store_responses_from(struct kap_order *o, int64_t position_ns)
     kap_unlock(&o->lock);
 }
 
-void order_store_response(void *order, uint64_t key, int64_t code)
+void cluster_input_store_response(void *order, uint64_t key, int64_t code)
 {
-    struct kap_order *o = order;
+    struct kap_cluster_input *o = order;
     kap_lock(&o->lock);
     if (has_log(o))
         kap_input_log_add_response(o->opts.log, key, code);
     kap_unlock(&o->lock);
 }
 
-void order_load_responses(struct kap_order *o)
+void cluster_input_load_responses(struct kap_cluster_input *o)
 {
     struct kap_peer other;
     if (!o->opts.log || !o->opts.stores_responses || kap_peers_list(o->opts.peers, &other, 1) == 0)
@@ -39,7 +39,7 @@ void order_load_responses(struct kap_order *o)
     const struct kap_logged_responses all = kap_input_log_read_responses(o->opts.log, KAP_RESPONSE_NS,
                                                                          KAP_RESPONSES_MAX / 2);
     for (size_t i = 0; i < all.n; i++)
-        kap_delivery_load_response(o->delivery, all.v[i].key, all.v[i].code);
+        kap_replog_load_response(o->delivery, all.v[i].key, all.v[i].code);
     o->loaded_from_ns = all.from_ns;
     kap_free(all.v);
 }

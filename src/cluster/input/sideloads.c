@@ -1,6 +1,6 @@
 /* A reload of the sources of sideload nodes. Each member reads them, and then an entry makes all replicas change their values between the
  * same two points. A source that one member cannot read keeps its values on all. */
-#include "cluster/input/order_impl.h"
+#include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
 #include "base/pb.h"
@@ -8,23 +8,24 @@
 #include "base/timeouts.h"
 #include "stream/nodes/sideload_reload.h"
 
-enum kap_status order_read_sideloads(void *order, struct kap_str from, const Kap__Rpc__PeerCall *call,
-                                     struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+enum kap_status cluster_input_read_sideloads(void *order, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer,
+                                             struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf failures = { 0 };
-    kap_sideload_read_sources(((const struct kap_order *)order)->opts.services, &failures);
+    kap_sideload_read_sources(((const struct kap_cluster_input *)order)->opts.services, &failures);
     answer->sideload_failures = kap_pb(kap_arena_str(arena, kap_buf_str(&failures)));
     return KAP_OK;
 }
 
-void order_apply_sideloads(struct kap_str bytes, const struct kap_entry_time *at)
+void cluster_input_apply_sideloads(struct kap_str bytes, const struct kap_entry_time *at)
 {
     struct kap_write w;
-    if (order_read_write(bytes, &w))
+    if (cluster_input_read_write(bytes, &w))
         kap_sideload_apply_sources(at->clock_ns, w.body);
 }
 
-static enum kap_status await_member(struct kap_asking *asking, struct kap_buf *failures, struct kap_error *err)
+static enum kap_status await_member(struct kap_peer_request *asking, struct kap_buf *failures, struct kap_error *err)
 {
     Kap__Rpc__PeerAnswer *answer;
     KAP_TRY(kap_peers_end(asking, &answer, err));
@@ -35,10 +36,10 @@ static enum kap_status await_member(struct kap_asking *asking, struct kap_buf *f
 }
 
 /* The tasks of a member that is away start again when it returns, and read their sources then. */
-static enum kap_status read_on_all(struct kap_order *o, struct kap_buf *failures, struct kap_error *err)
+static enum kap_status read_on_all(struct kap_cluster_input *o, struct kap_buf *failures, struct kap_error *err)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
-    struct kap_asking *askings[KAP_MEMBERS_MAX];
+    struct kap_peer_request *askings[KAP_MEMBERS_MAX];
     struct kap_error why;
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     call.kind = KAP__RPC__PEER_CALL__KIND__SIDELOAD;
@@ -65,17 +66,17 @@ static void note_commit(void *commit, enum kap_status status, const char *why)
     sem_post(&c->is_known);
 }
 
-enum kap_status kap_order_reload_sideloads(struct kap_order *o, struct kap_error *err)
+enum kap_status kap_cluster_input_reload_sideloads(struct kap_cluster_input *o, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf failures = { 0 };
     const enum kap_status st = read_on_all(o, &failures, err);
-    if (!kap_order_has_members(o)) {
+    if (!kap_cluster_input_has_members(o)) {
         kap_sideload_apply_sources(0, kap_buf_str(&failures));
         return st;
     }
     struct commit c = { .status = KAP_OK };
     sem_init(&c.is_known, 0, 0);
-    order_propose_reload(o, kap_buf_str(&failures), note_commit, &c);
+    cluster_input_propose_reload(o, kap_buf_str(&failures), note_commit, &c);
     kap_sem_wait(&c.is_known);
     sem_destroy(&c.is_known);
     return c.status == KAP_OK ? st : kap_fail(err, KAP_ETIMEOUT, "the cluster has not confirmed the reload: try again");

@@ -1,7 +1,7 @@
 /* The trailer of an entry carries the marks of its points.
  *
  *   trailer  [bookmark], marks, the size of both (4 bytes), the sending process (8), a hash of the entry without its trailer (8) */
-#include "cluster/input/order_impl.h"
+#include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
 
@@ -13,25 +13,25 @@ enum {
     SHARED_BYTES = 256,
 };
 
-struct order_trailer order_read_trailer(struct kap_str bytes)
+struct cluster_input_trailer cluster_input_read_trailer(struct kap_str bytes)
 {
-    if (bytes.n <= FIXED_BYTES || !(bytes.p[0] & ORDER_TRAILER))
-        return (struct order_trailer){ 0 };
+    if (bytes.n <= FIXED_BYTES || !(bytes.p[0] & CLUSTER_INPUT_TRAILER))
+        return (struct cluster_input_trailer){ 0 };
     const char *fixed = bytes.p + bytes.n - FIXED_BYTES;
     const size_t n = KAP_MIN((size_t)(kap_le32_at(fixed) & ~HAS_BOOKMARK), bytes.n - FIXED_BYTES);
     struct kap_reader rest = { .in = kap_strn(fixed - n, n) };
     const struct kap_str bookmark = kap_le32_at(fixed) & HAS_BOOKMARK ? kap_get_bytes(&rest, "bookmark") : KAP_STR("");
-    return (struct order_trailer){ n + FIXED_BYTES, rest.in, bookmark, kap_le64_at(fixed + 4),
-                                   kap_le64_at(fixed + 12) };
+    return (struct cluster_input_trailer){ n + FIXED_BYTES, rest.in, bookmark, kap_le64_at(fixed + 4),
+                                           kap_le64_at(fixed + 12) };
 }
 
-void order_add_trailer(struct kap_order *o, struct order_write *w)
+void cluster_input_add_trailer(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
     if (w->points == 0)
         return;
     const struct kap_str marks = kap_buf_str(&w->marks.bytes);
-    const bool is_shared = w->w.is_brought || w->bytes.n >= SHARED_BYTES;
-    w->bytes.p[0] |= ORDER_TRAILER | (w->is_repeated ? ORDER_RESENT : 0);
+    const bool is_shared = w->w.is_resubmitted || w->bytes.n >= SHARED_BYTES;
+    w->bytes.p[0] |= CLUSTER_INPUT_TRAILER | (w->is_repeated ? CLUSTER_INPUT_RESENT : 0);
     const size_t begin = w->bytes.n;
     if (w->bookmark.n)
         kap_add_str(&w->bytes, kap_buf_str(&w->bookmark));
@@ -45,26 +45,28 @@ void order_add_trailer(struct kap_order *o, struct order_write *w)
     TAILQ_INSERT_TAIL(&o->proposed, w, link);
 }
 
-bool order_remove_trailer(struct kap_order *o, struct order_write *w)
+bool cluster_input_remove_trailer(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
-    const size_t size = order_read_trailer(w->w.bytes).size;
+    const size_t size = cluster_input_read_trailer(w->w.bytes).size;
     if (size == 0)
         return false;
-    w->bytes.p[0] &= ~(ORDER_TRAILER | ORDER_RESENT);
+    w->bytes.p[0] &= ~(CLUSTER_INPUT_TRAILER | CLUSTER_INPUT_RESENT);
     w->w.bytes.n = w->bytes.n -= size;
     TAILQ_REMOVE(&o->proposed, w, link);
     return true;
 }
 
-void order_flag_resent(struct kap_order *o)
+void cluster_input_flag_resent(struct kap_cluster_input *o)
 {
-    for (struct order_write *w = TAILQ_FIRST(&o->proposed); w; w = TAILQ_NEXT(w, link))
-        w->bytes.p[0] |= ORDER_RESENT;
+    for (struct cluster_input_write *w = TAILQ_FIRST(&o->proposed); w; w = TAILQ_NEXT(w, link))
+        w->bytes.p[0] |= CLUSTER_INPUT_RESENT;
 }
 
-void order_note_entry(struct kap_order *o, const struct kap_delivery_entry *e)
+void cluster_input_note_entry(struct kap_cluster_input *o, const struct kap_replog_entry *e)
 {
-    struct order_write *w = order_read_trailer(e->bytes).sender == o->process ? TAILQ_FIRST(&o->proposed) : NULL;
+    struct cluster_input_write *w = cluster_input_read_trailer(e->bytes).sender == o->process
+                                        ? TAILQ_FIRST(&o->proposed)
+                                        : NULL;
     while (w && w->w.digest != e->digest)
         w = TAILQ_NEXT(w, link);
     if (w)

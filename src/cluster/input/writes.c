@@ -1,5 +1,5 @@
 /* Writes of this member, from the thread that has received them to their answer. */
-#include "cluster/input/order_impl.h"
+#include "cluster/input/cluster_input_impl.h"
 
 #include "base/data/binary.h"
 #include "base/data/packed.h"
@@ -31,25 +31,27 @@ static void put_head(struct kap_buf *out, unsigned flags, const struct kap_write
 
 static void put_source(struct kap_buf *out, unsigned flags, const struct kap_source *source)
 {
-    put_head(out, ORDER_PACKED | flags,
+    put_head(out, CLUSTER_INPUT_PACKED | flags,
              &(struct kap_write){ .db = kap_sym_str(source->db), .rp = kap_sym_str(source->rp) });
 }
 
-void order_put_source(struct kap_buf *out, const struct kap_source *source)
+void cluster_input_put_source(struct kap_buf *out, const struct kap_source *source)
 {
     put_source(out, 0, source);
 }
 
-bool order_is_brought(struct kap_str bytes)
+bool cluster_input_is_resubmitted(struct kap_str bytes)
 {
-    return bytes.n && (bytes.p[0] & ORDER_BROUGHT);
+    return bytes.n && (bytes.p[0] & CLUSTER_INPUT_RESUBMITTED);
 }
 
-bool order_read_write(struct kap_str bytes, struct kap_write *ret)
+bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret)
 {
-    struct kap_reader in = { .in = kap_strn(bytes.p, bytes.n - order_read_trailer(bytes).size) };
+    struct kap_reader in = { .in = kap_strn(bytes.p, bytes.n - cluster_input_read_trailer(bytes).size) };
     const uint64_t flags = kap_get_u64(&in, "flags");
-    *ret = (struct kap_write){ .packed = flags & ORDER_PACKED, .is_own = flags & ORDER_OWN, .is_ordered = true };
+    *ret = (struct kap_write){ .packed = flags & CLUSTER_INPUT_PACKED,
+                               .is_own = flags & CLUSTER_INPUT_OWN,
+                               .is_ordered = true };
     ret->db = kap_get_bytes(&in, "database");
     ret->rp = kap_get_bytes(&in, "policy");
     ret->now_ns = kap_get_i64(&in, "time");
@@ -57,18 +59,18 @@ bool order_read_write(struct kap_str bytes, struct kap_write *ret)
     return !in.bad;
 }
 
-struct kap_work order_work_on(struct kap_str bytes, uint64_t digest)
+struct kap_work cluster_input_work_on(struct kap_str bytes, uint64_t digest)
 {
     struct kap_write w;
-    const struct order_trailer trailer = order_read_trailer(bytes);
+    const struct cluster_input_trailer trailer = cluster_input_read_trailer(bytes);
     return (struct kap_work){ KAP_WORK_ENTRY,
-                              { order_read_write(bytes, &w) ? w.db : KAP_STR("") },
+                              { cluster_input_read_write(bytes, &w) ? w.db : KAP_STR("") },
                               trailer.size ? trailer.content : digest };
 }
 
 /* ---- on the way to the loop ---- */
 
-static void write_free(struct order_write *w)
+static void write_free(struct cluster_input_write *w)
 {
     kap_buf_done(&w->bytes);
     kap_buf_done(&w->marks.bytes);
@@ -76,40 +78,40 @@ static void write_free(struct order_write *w)
     kap_free(w);
 }
 
-static void close_ticket(struct kap_order *o, struct kap_ticket *t, bool is_committed)
+static void close_ticket(struct kap_cluster_input *o, struct kap_dedup_write *t, bool is_committed)
 {
     const bool is_confirmed = is_committed && !(t->has_left && t->has_left(t->ctx));
     kap_lock(&o->lock);
-    kap_arrivals_close_ticket(&o->arrivals, t, is_confirmed);
+    kap_arrivals_close_write(&o->arrivals, t, is_confirmed);
     kap_unlock(&o->lock);
-    kap_ticket_done(t);
+    kap_dedup_write_done(t);
 }
 
 /* Under the lock. */
-static void unlist_client(struct order_client *c)
+static void unlist_client(struct cluster_input_client *c)
 {
     if (c->is_listed)
         LIST_REMOVE(c, link);
     c->is_listed = false;
 }
 
-bool kap_order_cancel_wait(struct kap_order *o, const void *done_ctx)
+bool kap_cluster_input_cancel_wait(struct kap_cluster_input *o, const void *done_ctx)
 {
     kap_lock(&o->lock);
-    struct order_client *c = LIST_FIRST(&o->clients);
+    struct cluster_input_client *c = LIST_FIRST(&o->clients);
     while (c && c->ctx != done_ctx)
         c = LIST_NEXT(c, link);
     const bool waited = c != NULL;
     if (waited) {
         unlist_client(c);
         c->is_cancelled = true;
-        kap_arrivals_close_ticket(&o->arrivals, &c->ticket.points, false);
+        kap_arrivals_close_write(&o->arrivals, &c->ticket.points, false);
     }
     kap_unlock(&o->lock);
     return waited;
 }
 
-static void answer_client(struct kap_order *o, struct order_client *c)
+static void answer_client(struct kap_cluster_input *o, struct cluster_input_client *c)
 {
     kap_lock(&o->lock);
     unlist_client(c);
@@ -122,9 +124,9 @@ static void answer_client(struct kap_order *o, struct order_client *c)
     kap_free(c);
 }
 
-void order_answer(struct kap_order *o, struct order_write *w, bool is_committed)
+void cluster_input_answer(struct kap_cluster_input *o, struct cluster_input_write *w, bool is_committed)
 {
-    struct order_client *c = w->client;
+    struct cluster_input_client *c = w->client;
     if (w->bytes.n == 0)
         o->wants_tick = false;
     kap_lock(&o->lock);
@@ -139,46 +141,46 @@ void order_answer(struct kap_order *o, struct order_write *w, bool is_committed)
         answer_client(o, c);
 }
 
-void order_propose_all(void *order)
+void cluster_input_propose_all(void *order)
 {
-    struct kap_order *o = order;
+    struct kap_cluster_input *o = order;
     kap_lock(&o->lock);
-    struct order_write *w = KAP_STEAL(o->writes);
+    struct cluster_input_write *w = KAP_STEAL(o->writes);
     const bool is_ended = o->is_ended;
     o->is_posted = false;
     kap_unlock(&o->lock);
-    for (struct order_write *next; w; w = next) {
+    for (struct cluster_input_write *next; w; w = next) {
         next = w->next;
         if (is_ended) {
-            order_answer(o, w, false);
+            cluster_input_answer(o, w, false);
             continue;
         }
         w->w.bytes = kap_buf_str(&w->bytes);
         if (!w->w.digest)
             w->w.digest = w->bytes.n ? kap_str_hash(w->w.bytes) : kap_random_system_seed();
         o->sent += w->bytes.n > 0;
-        order_add_trailer(o, w);
-        kap_delivery_propose(o->delivery, &w->w);
+        cluster_input_add_trailer(o, w);
+        kap_replog_propose(o->delivery, &w->w);
     }
     if (!is_ended)
         kap_alerts_touch(o->opts.alerts);
 }
 
 /* Under the lock. */
-static void add_write(struct kap_order *o, struct order_write *w)
+static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
     w->next = NULL;
     *(o->writes ? &o->last_write->next : &o->writes) = w;
     o->last_write = w;
     o->write_bytes += w->bytes.n;
     if (!o->is_posted)
-        kap_loop_post(o->opts.loop, order_propose_all, o);
+        kap_loop_post(o->opts.loop, cluster_input_propose_all, o);
     o->is_posted = true;
 }
 
 /* Its entry was skipped here, and the view that committed it may have had no other member. A client with a time limit repeats a refused
  * write. The sender of a subscription, a datagram or a scrape does not. */
-void order_repeat_or_refuse_write(struct kap_order *o, struct order_write *w)
+void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
     kap_lock(&o->lock);
     const bool repeats = w->w.points && !w->w.patience_ns && !o->is_stopping;
@@ -190,84 +192,87 @@ void order_repeat_or_refuse_write(struct kap_order *o, struct order_write *w)
     }
     kap_unlock(&o->lock);
     if (!repeats)
-        order_answer(o, w, false);
+        cluster_input_answer(o, w, false);
 }
 
-void order_tick(void *order)
+void cluster_input_tick(void *order)
 {
-    struct kap_order *o = order;
+    struct kap_cluster_input *o = order;
     if (atomic_exchange(&o->wants_tick, true))
         return;
     kap_lock(&o->lock);
     if (!o->is_stopping)
-        add_write(o, KAP_NEW(struct order_write));
+        add_write(o, KAP_NEW(struct cluster_input_write));
     kap_unlock(&o->lock);
 }
 
-void order_propose_change(void *order, int64_t run_ns)
+void cluster_input_propose_change(void *order, int64_t run_ns)
 {
-    struct kap_order *o = order;
-    struct order_write *w = KAP_NEW(struct order_write);
+    struct kap_cluster_input *o = order;
+    struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
     w->w.patience_ns = PATIENCE_NS;
-    put_head(&w->bytes, ORDER_CHANGE, &(struct kap_write){ .now_ns = run_ns });
+    put_head(&w->bytes, CLUSTER_INPUT_CHANGE, &(struct kap_write){ .now_ns = run_ns });
     kap_lock(&o->lock);
     add_write(o, w);
     kap_unlock(&o->lock);
 }
 
-void order_propose_reload(struct kap_order *o, struct kap_str failures, kap_forwarded_fn done, void *ctx)
+void cluster_input_propose_reload(struct kap_cluster_input *o, struct kap_str failures, kap_forwarded_fn done,
+                                  void *ctx)
 {
-    struct order_write *w = KAP_NEW(struct order_write);
+    struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
     w->w.patience_ns = PATIENCE_NS;
-    w->client = KAP_NEW(struct order_client);
-    *w->client = (struct order_client){ .done = done, .ctx = ctx, .left = 1 };
-    put_head(&w->bytes, ORDER_CHANGE, &(struct kap_write){ .now_ns = (int64_t)kap_random_system_seed() | INT64_MIN });
+    w->client = KAP_NEW(struct cluster_input_client);
+    *w->client = (struct cluster_input_client){ .done = done, .ctx = ctx, .left = 1 };
+    put_head(&w->bytes, CLUSTER_INPUT_CHANGE,
+             &(struct kap_write){ .now_ns = (int64_t)kap_random_system_seed() | INT64_MIN });
     kap_buf_add(&w->bytes, failures);
     kap_lock(&o->lock);
     add_write(o, w);
     kap_unlock(&o->lock);
 }
 
-int64_t order_read_change(struct kap_str bytes)
+int64_t cluster_input_read_change(struct kap_str bytes)
 {
     struct kap_write w;
-    return bytes.n && bytes.p[0] == ORDER_CHANGE && order_read_write(bytes, &w) ? w.now_ns : 0;
+    return bytes.n && bytes.p[0] == CLUSTER_INPUT_CHANGE && cluster_input_read_write(bytes, &w) ? w.now_ns : 0;
 }
 
-void order_propose_notice(void *order, struct kap_notice notice)
+void cluster_input_propose_control_entry(void *order, struct kap_control_entry notice)
 {
-    struct kap_order *o = order;
+    struct kap_cluster_input *o = order;
     const char kind = (char)('0' + notice.kind);
     const struct kap_write head = { .db = notice.subject,
                                     .rp = kap_strn(&kind, 1),
                                     .now_ns = kap_clock_wall(o->opts.clock) };
     kap_lock(&o->lock);
     if (!o->is_stopping) {
-        struct order_write *w = KAP_NEW(struct order_write);
+        struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
         w->w.patience_ns = NOTICE_NS;
-        put_head(&w->bytes, ORDER_NOTICE, &head);
+        put_head(&w->bytes, CLUSTER_INPUT_CONTROL, &head);
         add_write(o, w);
     }
     kap_unlock(&o->lock);
 }
 
-bool order_apply_notice(struct kap_order *o, struct kap_str bytes, int64_t clock_ns)
+bool cluster_input_apply_control_entry(struct kap_cluster_input *o, struct kap_str bytes, int64_t clock_ns)
 {
     struct kap_write w;
-    if (!bytes.n || bytes.p[0] != ORDER_NOTICE)
+    if (!bytes.n || bytes.p[0] != CLUSTER_INPUT_CONTROL)
         return false;
-    const int kind = order_read_write(bytes, &w) && w.rp.n == 1 ? w.rp.p[0] - '0' : -1;
-    if (kind >= 0 && kind < KAP_NOTICE_KINDS)
-        kap_engine_apply_notice(o->opts.engine, (struct kap_notice){ (enum kap_notice_kind)kind, w.db }, clock_ns);
+    const int kind = cluster_input_read_write(bytes, &w) && w.rp.n == 1 ? w.rp.p[0] - '0' : -1;
+    if (kind >= 0 && kind < KAP_CONTROL_ENTRY_KINDS)
+        kap_engine_apply_control_entry(o->opts.engine,
+                                       (struct kap_control_entry){ (enum kap_control_entry_kind)kind, w.db }, clock_ns);
     return true;
 }
 
 /* ---- parsed points ---- */
 
 /* The next entry has the first points of the batch, which loses them. */
-static struct order_write *take_points(struct kap_line_batch *rest, unsigned flags, size_t *points)
+static struct cluster_input_write *take_points(struct kap_line_batch *rest, unsigned flags, size_t *points)
 {
-    struct order_write *w = KAP_NEW(struct order_write);
+    struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
     struct kap_line_batch part = *rest;
     for (part.n = KAP_MIN(rest->n, *points);; *points = part.n /= 2) {
         kap_buf_reset(&w->bytes);
@@ -288,33 +293,36 @@ struct refusal { /* KAP_OK: there is none */
 };
 
 /* Under the lock. */
-static void mark_writes(struct kap_order *o, struct order_ticket *ticket, struct order_write *w)
+static void mark_writes(struct kap_cluster_input *o, struct cluster_input_dedup_write *ticket,
+                        struct cluster_input_write *w)
 {
-    order_number_ticket(o, ticket);
-    for (const struct kap_mark *marks = ticket->points.marks; marks && w; marks += w->points, w = w->next)
-        kap_marks_append(&w->marks, marks, w->points);
+    cluster_input_number_dedup_write(o, ticket);
+    for (const struct kap_dedup_marker *marks = ticket->points.marks; marks && w; marks += w->points, w = w->next)
+        kap_dedup_markers_append(&w->marks, marks, w->points);
     kap_free(KAP_STEAL(ticket->points.marks));
 }
 
 /* Takes the ticket. After a refusal `done` is not called. */
-static struct refusal queue_points(struct kap_order *o, const struct kap_line_batch *b,
-                                   const struct order_ticket *ticket, const struct kap_delivery_write *how,
+static struct refusal queue_points(struct kap_cluster_input *o, const struct kap_line_batch *b,
+                                   const struct cluster_input_dedup_write *ticket, const struct kap_replog_write *how,
                                    kap_forwarded_fn done, void *ctx)
 {
-    struct order_client *c = KAP_NEW(struct order_client);
-    struct order_write *first = NULL, **end = &first;
+    struct cluster_input_client *c = KAP_NEW(struct cluster_input_client);
+    struct cluster_input_write *first = NULL, **end = &first;
     struct refusal refusal = { KAP_OK, "" };
     size_t points = b->n;
-    *c = (struct order_client){ .done = done, .ctx = ctx, .ticket = *ticket };
+    *c = (struct cluster_input_client){ .done = done, .ctx = ctx, .ticket = *ticket };
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
-        struct order_write *w = *end = take_points(&rest, how->is_brought ? ORDER_BROUGHT : 0, &points);
+        struct cluster_input_write *w = *end = take_points(&rest, how->is_resubmitted ? CLUSTER_INPUT_RESUBMITTED : 0,
+                                                           &points);
         w->w = *how;
-        w->w.points = how->is_brought ? 0 : (uint32_t)w->points;
+        w->w.points = how->is_resubmitted ? 0 : (uint32_t)w->points;
         w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
         w->identity = ticket->messages ? ticket->messages->identity : 0;
         if (ticket->messages && rest.n == 0)
             kap_buf_add(&w->bookmark, ticket->messages->bookmark);
-        const struct kap_work work = order_work_on(kap_buf_str(&w->bytes), w->identity ? w->identity : w->w.digest);
+        const struct kap_work work = cluster_input_work_on(kap_buf_str(&w->bytes),
+                                                           w->identity ? w->identity : w->w.digest);
         w->client = c;
         c->left++;
         if (kap_is_quarantined(&work)) /* A client that repeated it would never get to its later points. */
@@ -330,7 +338,7 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
     c->is_listed = refusal.status == KAP_OK && how->patience_ns;
     if (c->is_listed)
         LIST_INSERT_HEAD(&o->clients, c, link);
-    for (struct order_write *next; first; first = next) {
+    for (struct cluster_input_write *next; first; first = next) {
         next = first->next;
         if (refusal.status != KAP_OK)
             write_free(first);
@@ -339,7 +347,7 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
     }
     kap_unlock(&o->lock);
     if (refusal.status != KAP_OK) {
-        kap_ticket_done(&c->ticket.points);
+        kap_dedup_write_done(&c->ticket.points);
         kap_free(c);
     }
     return refusal;
@@ -351,7 +359,7 @@ static void ignore_answer(void *ctx, enum kap_status status, const char *why)
 
 /* InfluxDB repeats no write of a subscription, so it has no use for the commit. While it waited, its writes would pile up, and
  * its writers would then send them in no order. */
-static bool is_answered_early(struct kap_order *o, const struct kap_line_batch *b)
+static bool is_answered_early(struct kap_cluster_input *o, const struct kap_line_batch *b)
 {
     kap_lock(&o->lock);
     const bool is_early = o->write_bytes + kap_line_batch_used(b) < EARLY_BYTES;
@@ -359,24 +367,25 @@ static bool is_answered_early(struct kap_order *o, const struct kap_line_batch *
     return is_early;
 }
 
-const char *kap_order_get_refusal(struct kap_order *o, struct kap_str database)
+const char *kap_cluster_input_get_refusal(struct kap_cluster_input *o, struct kap_str database)
 {
-    return o->refuses && order_is_forwarded(o, database) ? REMOVED : NULL;
+    return o->refuses && cluster_input_is_forwarded(o, database) ? REMOVED : NULL;
 }
 
-void kap_order_send_input(struct kap_order *o, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done,
-                          kap_has_left_fn has_left, void *done_ctx)
+void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input *in, bool must_be_taken,
+                                  kap_forwarded_fn done, kap_has_left_fn has_left, void *done_ctx)
 {
     const struct kap_line_batch *b = kap_input_points(in);
-    const struct kap_str db = order_get_database_name(b);
-    const char *why = must_be_taken ? NULL : kap_order_get_refusal(o, db);
-    const struct kap_delivery_write how = { .is_balanced = !must_be_taken && order_is_forwarded(o, db),
-                                            .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
+    const struct kap_str db = cluster_input_get_database_name(b);
+    const char *why = must_be_taken ? NULL : kap_cluster_input_get_refusal(o, db);
+    const struct kap_replog_write how = { .is_balanced = !must_be_taken && cluster_input_is_forwarded(o, db),
+                                          .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
     const bool is_early = must_be_taken && is_answered_early(o, b);
-    struct order_ticket ticket;
+    struct cluster_input_dedup_write ticket;
     if (!why)
-        order_make_ticket(
-            o, b, &(struct order_origin){ .is_subscription = must_be_taken, .has_left = has_left, .ctx = done_ctx },
+        cluster_input_make_dedup_write(
+            o, b,
+            &(struct cluster_input_origin){ .is_subscription = must_be_taken, .has_left = has_left, .ctx = done_ctx },
             &ticket);
     const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
                                        : queue_points(o, b, &ticket, &how, is_early ? ignore_answer : done, done_ctx);
@@ -391,40 +400,42 @@ static bool has_reader_left(void *ctx)
     return false;
 }
 
-void kap_order_send_messages(struct kap_order *o, struct kap_input *in, const struct kap_order_messages *messages,
-                             kap_forwarded_fn done, void *done_ctx)
+void kap_cluster_input_send_messages(struct kap_cluster_input *o, struct kap_input *in,
+                                     const struct kap_cluster_input_messages *messages, kap_forwarded_fn done,
+                                     void *done_ctx)
 {
     const struct kap_line_batch *b = kap_input_points(in);
-    const struct kap_delivery_write how = { .patience_ns = PATIENCE_NS };
-    struct order_ticket ticket;
-    order_make_ticket(o, b, &(struct order_origin){ .has_left = has_reader_left, .messages = messages }, &ticket);
+    const struct kap_replog_write how = { .patience_ns = PATIENCE_NS };
+    struct cluster_input_dedup_write ticket;
+    cluster_input_make_dedup_write(
+        o, b, &(struct cluster_input_origin){ .has_left = has_reader_left, .messages = messages }, &ticket);
     const struct refusal refusal = queue_points(o, b, &ticket, &how, done, done_ctx);
     if (refusal.status != KAP_OK)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
 }
 
-void order_send_again(struct kap_order *o, const struct kap_line_batch *b, struct kap_mark *marks,
-                      kap_forwarded_fn done)
+void cluster_input_send_again(struct kap_cluster_input *o, const struct kap_line_batch *b,
+                              struct kap_dedup_marker *marks, kap_forwarded_fn done)
 {
-    const struct order_ticket ticket = { .points.marks = marks };
-    const struct refusal refusal = queue_points(o, b, &ticket, &(struct kap_delivery_write){ .is_brought = true }, done,
-                                                o);
+    const struct cluster_input_dedup_write ticket = { .points.marks = marks };
+    const struct refusal refusal = queue_points(o, b, &ticket, &(struct kap_replog_write){ .is_resubmitted = true },
+                                                done, o);
     if (refusal.status != KAP_OK)
         done(o, refusal.status, refusal.why);
 }
 
 static void release_writes(void *order)
 {
-    struct kap_order *o = order;
+    struct kap_cluster_input *o = order;
     if (o->is_closed)
         return;
-    order_propose_all(o);
-    kap_delivery_brought_all(o->delivery);
+    cluster_input_propose_all(o);
+    kap_replog_resubmitted_all(o->delivery);
     kap_alerts_touch(o->opts.alerts);
 }
 
-void order_sent_all_again(struct kap_order *o)
+void cluster_input_sent_all_again(struct kap_cluster_input *o)
 {
     kap_loop_post(o->opts.loop, release_writes, o);
 }
@@ -432,28 +443,29 @@ void order_sent_all_again(struct kap_order *o)
 /* ---- lines ---- */
 
 /* Lines that arrive while the loop is busy share an entry. Under the lock. */
-static struct order_write *write_for(struct kap_order *o, const struct kap_write *w, bool is_of_side)
+static struct cluster_input_write *write_for(struct kap_cluster_input *o, const struct kap_write *w, bool is_of_side)
 {
-    struct order_write *last = o->writes ? o->last_write : NULL;
+    struct cluster_input_write *last = o->writes ? o->last_write : NULL;
     struct kap_write has;
     if (last && !last->client && !last->is_repeated && !last->w.patience_ns &&
-        last->bytes.n + w->body.n < ENTRY_BYTES && order_read_write(kap_buf_str(&last->bytes), &has) &&
+        last->bytes.n + w->body.n < ENTRY_BYTES && cluster_input_read_write(kap_buf_str(&last->bytes), &has) &&
         has.is_own == w->is_own && last->w.is_of_side == is_of_side && last->w.is_looped == (w->loop != NULL) &&
         kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
         return last;
     struct kap_write head = *w;
     head.now_ns = kap_clock_wall(o->opts.clock);
-    last = KAP_NEW(struct order_write);
+    last = KAP_NEW(struct cluster_input_write);
     last->w.is_looped = w->loop != NULL;
     last->w.is_of_side = is_of_side;
     o->looped += w->loop != NULL;
-    put_head(&last->bytes, w->is_own ? ORDER_OWN : 0, &head);
+    put_head(&last->bytes, w->is_own ? CLUSTER_INPUT_OWN : 0, &head);
     add_write(o, last);
     return last;
 }
 
 /* Returns the number of their points. */
-static size_t make_ticket_for_lines(struct kap_order *o, const struct kap_write *w, struct order_ticket *ret)
+static size_t make_ticket_for_lines(struct kap_cluster_input *o, const struct kap_write *w,
+                                    struct cluster_input_dedup_write *ret)
 {
     static const struct kap_line_batch no_points;
     struct kap_write lines = *w;
@@ -464,7 +476,8 @@ static size_t make_ticket_for_lines(struct kap_order *o, const struct kap_write 
     if (!in)
         (void)kap_engine_parse(o->opts.engine, &lines, &in, &n, &err);
     const struct kap_line_batch *b = in ? kap_input_points(in) : &no_points;
-    order_make_ticket(o, b, &(struct order_origin){ w->is_subscribed, w->is_own || w->is_scraped, w->loop }, ret);
+    cluster_input_make_dedup_write(
+        o, b, &(struct cluster_input_origin){ w->is_subscribed, w->is_own || w->is_scraped, w->loop }, ret);
     n = b->n;
     if (!w->parsed)
         kap_input_free(in);
@@ -472,22 +485,22 @@ static size_t make_ticket_for_lines(struct kap_order *o, const struct kap_write 
 }
 
 /* A scrape that began while this member was cut off may time out after it has joined. The clock may have been set back. */
-static bool has_joined_since(const struct kap_order *o, int64_t wall_ns)
+static bool has_joined_since(const struct kap_cluster_input *o, int64_t wall_ns)
 {
     const int64_t joined_ns = o->joined_ns;
     return wall_ns < joined_ns && joined_ns <= kap_clock_wall(o->opts.clock);
 }
 
-enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write *w, bool may_wait,
-                                     struct kap_error *err)
+enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *o, const struct kap_write *w, bool may_wait,
+                                             struct kap_error *err)
 {
     if (w->body.n > POINT_BYTES)
         return kap_fail(err, KAP_ELIMIT, "in a cluster a scrape or a message may have 24 MiB at most");
     const struct kap_line_batch *scrape = w->is_scraped && w->parsed ? kap_input_points(w->parsed) : NULL;
-    const bool has_failed = scrape && order_is_failed_scrape(scrape, 0);
+    const bool has_failed = scrape && cluster_input_is_failed_scrape(scrape, 0);
     if (has_failed && has_joined_since(o, scrape->points[0].time_ns))
         return KAP_OK;
-    struct order_ticket ticket;
+    struct cluster_input_dedup_write ticket;
     const size_t points = make_ticket_for_lines(o, w, &ticket);
     kap_lock(&o->lock);
     while (may_wait && o->write_bytes >= LINES_BYTES && !o->is_ended)
@@ -495,9 +508,9 @@ enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write
     const bool is_taken = o->write_bytes < LINES_BYTES && !o->is_ended;
     const char *why_not = o->is_ended ? "the server is stopping" : "too many points are waiting for the other members";
     if (is_taken) {
-        struct order_write *to = write_for(o, w, has_failed);
-        order_number_ticket(o, &ticket);
-        kap_marks_append(&to->marks, ticket.points.marks, points);
+        struct cluster_input_write *to = write_for(o, w, has_failed);
+        cluster_input_number_dedup_write(o, &ticket);
+        kap_dedup_markers_append(&to->marks, ticket.points.marks, points);
         to->points += points;
         to->w.points += w->is_own || has_failed ? 0 : (uint32_t)points;
         kap_buf_add(&to->bytes, w->body);
@@ -505,13 +518,13 @@ enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write
         o->write_bytes += w->body.n + 1;
     }
     kap_unlock(&o->lock);
-    kap_ticket_done(&ticket.points);
+    kap_dedup_write_done(&ticket.points);
     return is_taken ? KAP_OK : kap_fail(err, KAP_ELIMIT, "%s", why_not);
 }
 
-bool order_await_looped(void *order)
+bool cluster_input_await_looped(void *order)
 {
-    struct kap_order *o = order;
+    struct kap_cluster_input *o = order;
     const int64_t until_ns = kap_clock_mono(o->opts.clock) + LOOPED_NS;
     kap_lock(&o->lock);
     const uint64_t looped = o->looped;

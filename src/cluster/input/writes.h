@@ -1,4 +1,4 @@
-/* Passes writes to the replicated log of a cluster: see order.h. Threads: any but the loop's. */
+/* Passes writes to the replicated log of a cluster: see cluster_input.h. Threads: any but the loop's. */
 #ifndef KAP_CLUSTER_INPUT_WRITES_H
 #define KAP_CLUSTER_INPUT_WRITES_H
 
@@ -7,7 +7,7 @@
 
 struct kap_input; /* stream/engine/engine.h */
 struct kap_write;
-struct kap_order;
+struct kap_cluster_input;
 
 /* What the client gets: KAP_OK when the write is committed and the tasks of this member have it, KAP_ELIMIT if a point is too
  * large, KAP_EINVAL if the write is quarantined, else a reason to try again. `why` is a constant. Called on any thread. */
@@ -17,33 +17,35 @@ typedef bool (*kap_has_left_fn)(void *ctx);
 
 /* Makes the sideload nodes of all members read their sources again, and waits. KAP_EIO: a source or a member has failed, and the others
  * were reloaded. */
-enum kap_status kap_order_reload_sideloads(struct kap_order *o, struct kap_error *err);
+enum kap_status kap_cluster_input_reload_sideloads(struct kap_cluster_input *o, struct kap_error *err);
 
-bool kap_order_has_members(struct kap_order *o); /* false: points go straight to the engine */
+bool kap_cluster_input_has_members(struct kap_cluster_input *o); /* false: points go straight to the engine */
 /* Why the clients of that database are to use another member, as a constant; NULL: they are not. */
-const char *kap_order_get_refusal(struct kap_order *o, struct kap_str database);
+const char *kap_cluster_input_get_refusal(struct kap_cluster_input *o, struct kap_str database);
 /* Takes input that was parsed with kap_write.is_ordered. `must_be_taken`: its client does not repeat writes. */
-void kap_order_send_input(struct kap_order *o, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done,
-                          kap_has_left_fn has_left, void *done_ctx);
+void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input *in, bool must_be_taken,
+                                  kap_forwarded_fn done, kap_has_left_fn has_left, void *done_ctx);
 
-struct kap_order_messages {  /* that were read from Kafka */
-    struct kap_str bookmark; /* see inputs/log/bookmarks.h */
-    uint64_t identity;       /* for the quarantine, as their bytes differ when they are read again */
+struct kap_cluster_input_messages { /* that were read from Kafka */
+    struct kap_str bookmark;        /* see inputs/log/bookmarks.h */
+    uint64_t identity;              /* for the quarantine, as their bytes differ when they are read again */
 };
-/* As kap_order_send_input(). Points that another member has read too count once. */
-void kap_order_send_messages(struct kap_order *o, struct kap_input *in, const struct kap_order_messages *messages,
-                             kap_forwarded_fn done, void *done_ctx);
-bool kap_order_is_leading(struct kap_order *o); /* It is alone, or it leads and has all input of its view. */
+/* As kap_cluster_input_send_input(). Points that another member has read too count once. */
+void kap_cluster_input_send_messages(struct kap_cluster_input *o, struct kap_input *in,
+                                     const struct kap_cluster_input_messages *messages, kap_forwarded_fn done,
+                                     void *done_ctx);
+bool kap_cluster_input_is_leading(
+    struct kap_cluster_input *o); /* It is alone, or it leads and has all input of its view. */
 
 /* True: `done` was still to be called for that `done_ctx`, and will not be. The write may be committed all the same, and its
  * repetition counts once. Not for writes that must be taken. */
-bool kap_order_cancel_wait(struct kap_order *o, const void *done_ctx);
+bool kap_cluster_input_cancel_wait(struct kap_cluster_input *o, const void *done_ctx);
 /* For line protocol with times in nanoseconds, whose sender gets no answer. KAP_ELIMIT: too many lines wait, and
  * `may_wait` is false. */
-enum kap_status kap_order_send_lines(struct kap_order *o, const struct kap_write *w, bool may_wait,
-                                     struct kap_error *err);
+enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *o, const struct kap_write *w, bool may_wait,
+                                             struct kap_error *err);
 /* The points of that database that this member has left out as copies since its start. */
-uint64_t kap_order_get_copies(struct kap_order *o, struct kap_str database);
+uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_str database);
 
 enum kap_equal_points {
     KAP_EQUAL_POINTS_AUTO, /* see cluster/input/arrivals.h */
@@ -61,9 +63,10 @@ struct kap_database_settings { /* zeros are the defaults */
 
 typedef void (*kap_database_fn)(void *ctx, struct kap_str database, struct kap_database_settings settings);
 /* Those with other settings than the defaults, in byte order. */
-void kap_order_each_database(struct kap_order *o, kap_database_fn fn, void *ctx);
+void kap_cluster_input_each_database(struct kap_cluster_input *o, kap_database_fn fn, void *ctx);
 /* A setting that is NULL stays. */
-enum kap_status kap_order_set_database(struct kap_order *o, struct kap_str database, const bool *forwards,
-                                       const enum kap_equal_points *equal_points, struct kap_error *err);
+enum kap_status kap_cluster_input_set_database(struct kap_cluster_input *o, struct kap_str database,
+                                               const bool *forwards, const enum kap_equal_points *equal_points,
+                                               struct kap_error *err);
 
 #endif

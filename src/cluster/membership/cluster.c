@@ -137,7 +137,8 @@ static bool members_consents(void *ctx, const struct kap_join *join, struct kap_
 {
     const struct kap_cluster *c = ctx;
     const struct kap_config_cluster *cluster = kap_config_section(c->opts.config, "cluster");
-    return (!c->io.has_admin(c->io.ctx) && cluster->shared_secret.n == 0) || kap_consents_has(c->consents, join, proof);
+    return (!c->io.has_admin(c->io.ctx) && cluster->shared_secret.n == 0) ||
+           kap_join_tokens_has(c->consents, join, proof);
 }
 
 static void members_notice(void *ctx, const char *text, struct kap_str member)
@@ -437,7 +438,7 @@ static void settle(void *arg)
         c->silent_at_ns = INT64_MIN;
         c->life_dirty = true;
     }
-    kap_cluster_follow_standing(c);
+    kap_cluster_follow_readiness(c);
     if (c->list_dirty) {
         c->list_dirty = false;
         c->life_dirty = true;
@@ -567,7 +568,7 @@ static void open_members(struct kap_cluster *c)
                                  .renew_identity = kap_cluster_renew_identity,
                                  .ctx = c };
     kap_cluster_join_setup(c, &config, &io);
-    c->consents = kap_consents_new(c->opts.clock);
+    c->consents = kap_join_tokens_new(c->opts.clock);
     c->members = kap_members_new(&config, &io);
 }
 
@@ -605,7 +606,7 @@ enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const st
     open_members(c);
     c->silent_at_ns = kap_clock_mono(opts->clock) + KAP_START_ABSENT_NS;
     c->has_lost_identity = opts->has_lost_identity;
-    kap_cluster_open_standing(c);
+    kap_cluster_open_readiness(c);
     show_list(c);
     return KAP_OK;
 }
@@ -652,7 +653,7 @@ void kap_cluster_free(struct kap_cluster *c)
         kap_catalog_db_close(c->db);
     kap_cluster_forget_former(c);
     kap_members_free(c->members);
-    kap_consents_free(c->consents);
+    kap_join_tokens_free(c->consents);
     kap_catalog_free(c->catalog);
     kap_tls_free(c->tls);
     kap_buf_done(&c->gossip_address);

@@ -57,14 +57,14 @@ enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_l
 /* After that has refused the start of a single server: its lost definitions count as deleted. */
 enum kap_status kap_cluster_accept_loss(const char *data_dir, struct kap_error *err);
 
-enum kap_cluster_standing {
+enum kap_cluster_readiness {
     KAP_CLUSTER_WORKS,      /* as a member, or alone */
     KAP_CLUSTER_JOINS,      /* it has [cluster] join, and waits for the others or for their definitions */
     KAP_CLUSTER_INCOMPLETE, /* it has lost definitions, and waits for them */
     KAP_CLUSTER_EXCLUDED,   /* its cluster refuses it or has removed it: it runs no tasks */
 };
 /* Appends the reason unless it works; `why` may be NULL. Any thread; does not wait. */
-enum kap_cluster_standing kap_cluster_standing(struct kap_cluster *c, struct kap_buf *why);
+enum kap_cluster_readiness kap_cluster_readiness(struct kap_cluster *c, struct kap_buf *why);
 
 /* Opens the catalog and binds both ports; nothing is sent before kap_cluster_start(). */
 enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const struct kap_cluster_io *io,

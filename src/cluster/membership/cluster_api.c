@@ -201,7 +201,7 @@ enum kap_status kap_cluster_add_member(struct kap_cluster *c, struct kap_str rpc
 void kap_cluster_make_join_token(struct kap_cluster *c, char ret[KAP_JOIN_TOKEN_SIZE])
 {
     _Static_assert(KAP_JOIN_TOKEN_SIZE == KAP_JOIN_TOKEN_LEN + 1, "they are the same");
-    kap_consents_token(c->consents, ret);
+    kap_join_tokens_create(c->consents, ret);
 }
 
 enum kap_status kap_cluster_remove_member(struct kap_cluster *c, struct kap_str member_id, struct kap_error *err)

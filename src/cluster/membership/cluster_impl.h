@@ -58,7 +58,7 @@ struct kap_cluster {
     struct kap_catalog *catalog;
     struct kap_members *members;
     struct kap_tls *tls; /* NULL: plain text */
-    struct kap_consents *consents;
+    struct kap_join_tokens *consents;
     struct kap_rpc_net *rpc;
     struct kap_gossip_net *gossip;
     uv_timer_t timer;
@@ -88,7 +88,7 @@ struct kap_cluster {
     kap_mutex lock;
     pthread_cond_t finished;
     /* For other threads, guarded by the lock. */
-    _Atomic enum kap_cluster_standing standing; /* may be read without the lock */
+    _Atomic enum kap_cluster_readiness standing; /* may be read without the lock */
     char why_waiting[1024];
     kap_uuid cluster_id;
     struct kap_placement placement;
@@ -120,9 +120,9 @@ const char *kap_cluster_status_of(const struct kap_cluster *c, const struct kap_
  * there, or there is no reason to expect it. */
 int64_t kap_cluster_link_due(struct kap_cluster *c, const char *id);
 struct kap_member_life kap_cluster_life_of(struct kap_cluster *c, const char *member);
-/* cluster_standing.c */
-void kap_cluster_open_standing(struct kap_cluster *c);
-void kap_cluster_follow_standing(struct kap_cluster *c);
+/* cluster_readiness.c */
+void kap_cluster_open_readiness(struct kap_cluster *c);
+void kap_cluster_follow_readiness(struct kap_cluster *c);
 void kap_cluster_was_added(struct kap_cluster *c);
 bool kap_cluster_has_definitions(const struct kap_cluster *c);
 /* cluster_recovery.c */

@@ -1,5 +1,5 @@
 #include "cluster/membership/http_client.h"
-#include "base/blocked.h"
+#include "base/blocked_addresses.h"
 #include "base/http.h"
 #include "base/mem.h"
 #include "base/version.h"

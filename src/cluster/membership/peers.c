@@ -141,7 +141,7 @@ void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rp
         kap_buf_done(&bytes);
 }
 
-struct kap_asking { /* shared by the thread that waits and the loop, until it is done */
+struct kap_peer_request { /* shared by the thread that waits and the loop, until it is done */
     struct kap_peers *p;
     kap_uuid member;
     struct kap_buf bytes, answer;
@@ -155,7 +155,7 @@ struct kap_asking { /* shared by the thread that waits and the loop, until it is
 
 static void on_answer(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
 {
-    struct kap_asking *a = ctx;
+    struct kap_peer_request *a = ctx;
     kap_lock(&a->lock);
     a->status = status;
     if (status == KAP_OK)
@@ -169,7 +169,7 @@ static void on_answer(void *ctx, enum kap_status status, struct kap_str bytes, c
 
 static void ask_on_loop(void *arg)
 {
-    struct kap_asking *a = arg;
+    struct kap_peer_request *a = arg;
     struct kap_error err;
     if (a->p->cluster->closed)
         on_answer(a, kap_fail(&err, KAP_ESTATE, "the server is shutting down"), KAP_STR(""), &err);
@@ -179,12 +179,12 @@ static void ask_on_loop(void *arg)
 }
 
 /* The call always ends: answered, refused, out of time, or with the loop's end. */
-struct kap_asking *kap_peers_begin(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
-                                   int64_t timeout_ns)
+struct kap_peer_request *kap_peers_begin(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
+                                         int64_t timeout_ns)
 {
     struct kap_error err;
-    struct kap_asking *a = KAP_NEW(struct kap_asking);
-    *a = (struct kap_asking){ .p = p, .timeout_ns = timeout_ns };
+    struct kap_peer_request *a = KAP_NEW(struct kap_peer_request);
+    *a = (struct kap_peer_request){ .p = p, .timeout_ns = timeout_ns };
     memcpy(a->member, member, sizeof a->member);
     kap_rpc_pack(&a->bytes, &call->base);
     kap_mutex_init(&a->lock, "membership/peers:call");
@@ -194,7 +194,7 @@ struct kap_asking *kap_peers_begin(struct kap_peers *p, const char *member, cons
     return a;
 }
 
-enum kap_status kap_peers_end(struct kap_asking *a, Kap__Rpc__PeerAnswer **ret, struct kap_error *err)
+enum kap_status kap_peers_end(struct kap_peer_request *a, Kap__Rpc__PeerAnswer **ret, struct kap_error *err)
 {
     kap_lock(&a->lock);
     while (!a->done)

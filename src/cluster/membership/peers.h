@@ -50,9 +50,9 @@ size_t kap_peers_list(struct kap_peers *p, struct kap_peer *ret, size_t max);
 size_t kap_peers_list_reachable(struct kap_peers *p, kap_uuid *ret, size_t max);
 /* A call in two steps, so that a thread can have several in progress. Each one that was begun must be ended, which waits
  * as kap_peers_call() does. */
-struct kap_asking *kap_peers_begin(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
-                                   int64_t timeout_ns);
-enum kap_status kap_peers_end(struct kap_asking *a, Kap__Rpc__PeerAnswer **ret, struct kap_error *err);
+struct kap_peer_request *kap_peers_begin(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
+                                         int64_t timeout_ns);
+enum kap_status kap_peers_end(struct kap_peer_request *a, Kap__Rpc__PeerAnswer **ret, struct kap_error *err);
 /* Waits for the answer, which is the caller's: kap__rpc__peer_answer__free_unpacked(). Any thread but the loop's. */
 enum kap_status kap_peers_call(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
                                int64_t timeout_ns, Kap__Rpc__PeerAnswer **ret, struct kap_error *err);

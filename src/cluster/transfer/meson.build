@@ -1,8 +1,8 @@
 sources += files(
-    'handover.c',
-    'handover_change.c',
-    'handover_copies.c',
-    'handover_give.c',
-    'handover_missed.c',
-    'handover_take.c',
+    'transfer.c',
+    'transfer_change.c',
+    'transfer_checkpoints.c',
+    'transfer_missed_input.c',
+    'transfer_receive.c',
+    'transfer_send.c',
 )

@@ -3,7 +3,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "base/typed_time.h"
+#include "base/time_input.h"
 #include "base/yaml.h"
 #include "alerts/handlers/handlers.h"
 #include "lang/pipeline/bind.h"

@@ -1,5 +1,5 @@
 sources += files(
-    'answers.c',
+    'action_links.c',
     'definitions.c',
     'files.c',
     'handlers.c',

@@ -10,7 +10,7 @@
 #include <openssl/sha.h>
 
 struct entry {
-    /* a user has a hash, a token a database, a session both of the next line, and what answers.h is about what follows */
+    /* a user has a hash, a token a database, a session both of the next line, and what action_links.h is about what follows */
     char *name, *hash, *db;
     char *user, *made_with; /* whose session it is; a digest of the password's hash at that time */
     char *link_key;

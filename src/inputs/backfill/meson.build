@@ -1,8 +1,8 @@
 sources += files(
+    'backfill.c',
     'condition.c',
-    'fill.c',
-    'kept.c',
-    'logged.c',
+    'hour_cache.c',
+    'log_source.c',
     'pack.c',
     'points.c',
     'reader.c',

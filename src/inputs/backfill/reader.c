@@ -2,8 +2,8 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "inputs/backfill/kept.h"
-#include "inputs/backfill/logged.h"
+#include "inputs/backfill/hour_cache.h"
+#include "inputs/backfill/log_source.h"
 #include "inputs/backfill/select.h"
 
 #define HOURS_MAX 24 /* asked for at a time */
@@ -139,10 +139,10 @@ static bool is_settled(const struct kap_past_query *q, int64_t hour_ns)
 /* The limit is applied on the way, as a backtest may be stopped at any moment. */
 static void keep(struct reading *r, int64_t hour_ns, const struct kap_past_points *points)
 {
-    r->saved_bytes += kap_kept_save(r->q.folder, kap_buf_str(&r->select->key), hour_ns, points);
+    r->saved_bytes += kap_hour_cache_save(r->q.folder, kap_buf_str(&r->select->key), hour_ns, points);
     if (r->saved_bytes <= r->q.cache_bytes / 10)
         return;
-    kap_kept_limit(r->q.folder, r->q.cache_bytes);
+    kap_hour_cache_limit(r->q.folder, r->q.cache_bytes);
     r->saved_bytes = 0;
 }
 
@@ -163,8 +163,8 @@ static bool load_cached(struct reading *r, size_t i)
     const struct kap_past_source *s = r->select->source;
     const int64_t hour_ns = r->first_ns + (int64_t)i * KAP_HOUR;
     return !r->q.refresh && is_settled(&r->q, hour_ns) &&
-           kap_kept_load(r->q.folder, kap_buf_str(&r->select->key), hour_ns, kap_sym(s->db), kap_sym(s->rp),
-                         r->hours[i]);
+           kap_hour_cache_load(r->q.folder, kap_buf_str(&r->select->key), hour_ns, kap_sym(s->db), kap_sym(s->rp),
+                               r->hours[i]);
 }
 
 /* Consecutive hours that are not cached are asked for together. */

@@ -7,7 +7,7 @@
  * It asks for an hour first, then for as many hours at a time as have half a million points, and for less where InfluxDB
  * refuses so much. After an empty response it asks for the time of the next point. The points of an hour are held packed
  * until they are handed out, so memory does not depend on the range. With a folder, hours that have points and ended two
- * hours ago are cached there (inputs/backfill/kept.h).
+ * hours ago are cached there (inputs/backfill/hour_cache.h).
  * Ownership: all is borrowed for the call. Threads: any; it waits for responses. */
 #ifndef KAP_INPUTS_BACKFILL_READER_H
 #define KAP_INPUTS_BACKFILL_READER_H

@@ -3,9 +3,9 @@
 
 #include "base/gotime.h"
 #include "base/mem.h"
-#include "stream/engine/ordered.h"
-#include "stream/runtime/reach.h"
-#include "stream/runtime/run.h"
+#include "stream/engine/ordered_input.h"
+#include "stream/runtime/lookback.h"
+#include "stream/runtime/instance.h"
 
 #include <assert.h>
 
@@ -131,7 +131,7 @@ static int64_t first_time(const struct kap_batches *b, struct kap_str id, struct
 }
 
 /* A replica that takes the state before the first answer must make the same queries. */
-static void note_first_time(struct kap_shard *s, void *after_ns)
+static void note_first_time(struct kap_instance *s, void *after_ns)
 {
     s->queried_ns = *(const int64_t *)after_ns;
 }

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/cron.h"
-#include "base/once.h"
+#include "base/shared_call.h"
 #include "stream/engine/engine.h"
 #include "net/influxdb/query.h"
 
@@ -20,11 +20,11 @@ struct kap_batches_options {
     struct kap_influxdb *influxdb;
     const struct kap_clock *clock;
     const struct kap_tz *zone; /* of cron schedules */
-    /* One replica of a task asks, and the others get its answer: see cluster/once/once.h. NULL: each asks. */
-    struct kap_once_call *(*begin_once)(void *ctx, const struct kap_once_work *work, void (*is_ready)(void *arg),
-                                        void *arg);
-    enum kap_once_end (*finish_once)(struct kap_once_call *call, const struct kap_once_work *work,
-                                     struct kap_once_result *ret);
+    /* One replica of a task asks, and the others get its answer: see cluster/side_effects/shared_calls.h. NULL: each asks. */
+    struct kap_shared_call *(*begin_once)(void *ctx, const struct kap_shared_call_spec *work,
+                                          void (*is_ready)(void *arg), void *arg);
+    enum kap_shared_call_outcome (*finish_once)(struct kap_shared_call *call, const struct kap_shared_call_spec *work,
+                                                struct kap_shared_call_result *ret);
     void *once_ctx;
     /* The previous process has made its queries up to this tick, except for those that `unanswered` lists. 0: not known. */
     int64_t done_ns;

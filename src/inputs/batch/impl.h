@@ -1,5 +1,5 @@
-/* What the files of live batch tasks share: batch.c has the tasks, schedule.c decides when their queries run, ask.c makes one
- * query, and done.c records for the next process which ones were made. */
+/* What the files of live batch tasks share: batch.c has the tasks, schedule.c decides when their queries run, query.c makes one
+ * query, and progress.c records for the next process which ones were made. */
 #ifndef KAP_INPUTS_BATCH_IMPL_H
 #define KAP_INPUTS_BATCH_IMPL_H
 
@@ -70,15 +70,15 @@ struct kap_batches {
     bool has_watcher, is_reporting, is_halted;
 };
 
-/* --- ask.c --- */
+/* --- query.c --- */
 
 struct batch_query {
     struct asker *asker;
     int64_t tick_ns;
-    uint64_t left_out;          /* ticks before this one */
-    int64_t doubt_until_ns;     /* see kap_shard.doubt_until_ns */
-    bool is_blamed;             /* A failure is the fault of the query, and not of the store. */
-    struct kap_once_call *call; /* NULL: each replica asks */
+    uint64_t left_out;            /* ticks before this one */
+    int64_t doubt_until_ns;       /* see kap_instance.doubt_until_ns */
+    bool is_blamed;               /* A failure is the fault of the query, and not of the store. */
+    struct kap_shared_call *call; /* NULL: each replica asks */
     _Atomic bool has_thread;
     struct kap_error err; /* This and the rest are results. */
     enum kap_status status;
@@ -100,7 +100,7 @@ void batch_dispatch_query(void *query); /* Gives it a thread, unless it has one.
 void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns, void (*fn)(const struct asker *a, void *ctx),
                        void *ctx);
 
-/* --- done.c; with the lock held --- */
+/* --- progress.c; with the lock held --- */
 
 void batch_report_answer(struct kap_batches *b); /* releases the lock meanwhile */
 void batch_report_at_once(struct kap_batches *b);

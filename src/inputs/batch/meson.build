@@ -1,8 +1,8 @@
 sources += files(
-    'ask.c',
     'batch.c',
-    'done.c',
+    'progress.c',
     'prometheus_pages.c',
+    'query.c',
     'schedule.c',
     'source.c',
     'store.c',

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/problems.h"
-#include "stream/engine/ordered.h"
+#include "stream/engine/ordered_input.h"
 
 #include <assert.h>
 #include <limits.h>

@@ -54,7 +54,7 @@ struct kap_batch_request {
     const _Atomic bool *cancel;
     struct kap_buf *copy; /* gets the text of the answer; may be NULL */
     bool is_unavailable;  /* a result: the store has failed, and may answer the same query later */
-    /* For queryProm. A live query has the client of its store, and passes kap_shard.doubt_until_ns on in the copy. Without a client
+    /* For queryProm. A live query has the client of its store, and passes kap_instance.doubt_until_ns on in the copy. Without a client
      * the ticks up to `last_tick_ns` are fetched together. */
     struct kap_prometheus *prometheus;
     int64_t doubt_until_ns, last_tick_ns;

@@ -13,7 +13,7 @@
 #include "inputs/kafka/consumer.h"
 #include "inputs/log/bookmarks.h"
 #include "stream/engine/messages.h"
-#include "stream/engine/notices.h"
+#include "stream/engine/control_entries.h"
 
 #define GATHER_NS (100 * KAP_MS) /* after a batch that is not full */
 #define ROOM_NS (10 * KAP_MS)    /* between two looks at the queues of the workers */
@@ -57,8 +57,8 @@ static void report_lag(struct kap_kafka_reader *r)
     struct kap_error why;
     if (kap_consumer_check_lag(r->consumer, &lag, &why) == KAP_OK) {
         kap_problem_end(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name));
-        (void)kap_engine_publish_notice(r->opts.engine,
-                                        (struct kap_notice){ KAP_NOTICE_INPUT_CURRENT, kap_str(r->name) });
+        (void)kap_engine_publish_control_entry(
+            r->opts.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_INPUT_CURRENT, kap_str(r->name) });
     } else {
         report_behind(r, why.msg);
     }
@@ -74,7 +74,8 @@ static void announce_settings(struct kap_kafka_reader *r)
         return;
     r->announce_at_ns = now_ns + ANNOUNCE_NS;
     KAP_AUTO_FREE char *settings = kap_kafka_input_describe_settings(r->opts.config);
-    (void)kap_engine_publish_notice(r->opts.engine, (struct kap_notice){ KAP_NOTICE_INPUT_SET, kap_str(settings) });
+    (void)kap_engine_publish_control_entry(
+        r->opts.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_INPUT_SET, kap_str(settings) });
 }
 
 static void report_jump(void *reader, int32_t partition, int64_t from, int64_t to)

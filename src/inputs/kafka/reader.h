@@ -23,7 +23,7 @@ struct kap_kafka_reader_options {
     struct kap_input_log *log; /* NULL: it could not be opened */
     void *ctx;
     bool (*is_leading)(void *ctx);
-    /* Passes the points to the cluster, and waits for the result: see kap_order_send_messages(). */
+    /* Passes the points to the cluster, and waits for the result: see kap_cluster_input_send_messages(). */
     enum kap_status (*send)(void *ctx, struct kap_input *in, struct kap_str bookmark, uint64_t identity,
                             struct kap_error *err);
 };

@@ -25,13 +25,14 @@ extern const struct kap_segment_format kap_log_format;
 
 /* Stored numbers. Readers skip kinds that they do not know. */
 enum kap_log_kind {
-    KAP_ENTRY_BEGIN = 1,    /* the first one of a segment; no body */
-    KAP_ENTRY_NAMES = 2,    /* see base/data/logged.h */
-    KAP_ENTRY_POINTS = 3,   /* see there */
-    KAP_ENTRY_UNREAD = 4,   /* the same, of a database that no task of this member was reading */
-    KAP_ENTRY_STOP = 5,     /* the checkpoints of all tasks contain the entries before it; no body */
-    KAP_ENTRY_TICK = 6,     /* a signed number, and the rest: see kap_input_log_note_tick() */
-    KAP_ENTRY_RESPONSE = 7, /* to a request of a task: its key (8 bytes), and its code (base/once.h), a signed number */
+    KAP_ENTRY_BEGIN = 1,  /* the first one of a segment; no body */
+    KAP_ENTRY_NAMES = 2,  /* see base/data/logged.h */
+    KAP_ENTRY_POINTS = 3, /* see there */
+    KAP_ENTRY_UNREAD = 4, /* the same, of a database that no task of this member was reading */
+    KAP_ENTRY_STOP = 5,   /* the checkpoints of all tasks contain the entries before it; no body */
+    KAP_ENTRY_TICK = 6,   /* a signed number, and the rest: see kap_input_log_note_tick() */
+    KAP_ENTRY_RESPONSE =
+        7, /* to a request of a task: its key (8 bytes), and its code (base/shared_call.h), a signed number */
     /* A position, a signed number: see kap_input_log_has_responses_from(). It holds within its segment. */
     KAP_ENTRY_RESPONSES_FROM = 8,
     KAP_ENTRY_COMPLETE_AFTER = 9, /* likewise: see kap_input_log_stats.complete_after_ns */

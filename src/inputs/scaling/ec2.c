@@ -9,7 +9,8 @@ static void keep_capacity(void *ctx, struct kap_str text)
     (void)kap_str_to_i64(text, ctx);
 }
 
-static enum kap_status get(const void *cluster, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+static enum kap_status get(const void *cluster, const struct kap_scale_target *what, int64_t *ret,
+                           struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf ask = { 0 }, answer = { 0 };
     kap_buf_adds(&ask, "Action=DescribeAutoScalingGroups&AutoScalingGroupNames.member.1=");
@@ -25,7 +26,8 @@ static enum kap_status get(const void *cluster, const struct kap_scaled *what, i
 }
 
 /* The node has cooldowns of its own. */
-static enum kap_status set(const void *cluster, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
+static enum kap_status set(const void *cluster, const struct kap_scale_target *what, int64_t copies,
+                           struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf ask = { 0 }, answer = { 0 };
     kap_buf_addf(&ask, "Action=SetDesiredCapacity&DesiredCapacity=%lld&HonorCooldown=false&AutoScalingGroupName=",

@@ -6,7 +6,7 @@
 #include "base/percent.h"
 #include "inputs/scraping/kubernetes.h"
 
-static enum kap_status call(const struct kap_kubernetes *k, const struct kap_scaled *what, struct kap_str patch,
+static enum kap_status call(const struct kap_kubernetes *k, const struct kap_scale_target *what, struct kap_str patch,
                             json_t **ret, struct kap_error *err)
 {
     const char *group = kap_str_is(what->kind, "replicationcontrollers") ? "api/v1" : "apis/apps/v1";
@@ -18,7 +18,8 @@ static enum kap_status call(const struct kap_kubernetes *k, const struct kap_sca
 }
 
 /* Fields that are zero are left out. */
-static enum kap_status get(const void *cluster, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+static enum kap_status get(const void *cluster, const struct kap_scale_target *what, int64_t *ret,
+                           struct kap_error *err)
 {
     json_t *scale;
     KAP_TRY(call(cluster, what, KAP_STR(""), &scale, err));
@@ -27,7 +28,8 @@ static enum kap_status get(const void *cluster, const struct kap_scaled *what, i
     return KAP_OK;
 }
 
-static enum kap_status set(const void *cluster, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
+static enum kap_status set(const void *cluster, const struct kap_scale_target *what, int64_t copies,
+                           struct kap_error *err)
 {
     json_t *scale;
     KAP_AUTO_FREE char *patch = kap_asprintf("{\"spec\":{\"replicas\":%lld}}", (long long)copies);

@@ -37,7 +37,7 @@ enum kap_status kap_scaling_check(const struct kap_config *config, const char *s
     return find_cluster(config, find_scaler(service), cluster, err) ? KAP_OK : err->status;
 }
 
-enum kap_status kap_scaling_get(const struct kap_config *config, const struct kap_scaled *what, int64_t *ret,
+enum kap_status kap_scaling_get(const struct kap_config *config, const struct kap_scale_target *what, int64_t *ret,
                                 struct kap_error *err)
 {
     const struct kap_scaler *s = find_scaler(what->service);
@@ -45,7 +45,7 @@ enum kap_status kap_scaling_get(const struct kap_config *config, const struct ka
     return cluster ? s->get(cluster, what, ret, err) : err->status;
 }
 
-enum kap_status kap_scaling_set(const struct kap_config *config, const struct kap_scaled *what, int64_t copies,
+enum kap_status kap_scaling_set(const struct kap_config *config, const struct kap_scale_target *what, int64_t copies,
                                 struct kap_error *err)
 {
     const struct kap_scaler *s = find_scaler(what->service);

@@ -49,7 +49,8 @@ static enum kap_status find_service(const struct swarm *s, struct kap_str name, 
                     KAP_STR_ARG(name));
 }
 
-static enum kap_status get(const void *cluster, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+static enum kap_status get(const void *cluster, const struct kap_scale_target *what, int64_t *ret,
+                           struct kap_error *err)
 {
     json_t *service, *replicated;
     KAP_TRY(find_service(cluster, what->name, &service, &replicated, err));
@@ -59,7 +60,8 @@ static enum kap_status get(const void *cluster, const struct kap_scaled *what, i
 }
 
 /* All settings of the service are sent back with their version, so that a change by another client is not undone. */
-static enum kap_status set(const void *cluster, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
+static enum kap_status set(const void *cluster, const struct kap_scale_target *what, int64_t copies,
+                           struct kap_error *err)
 {
     json_t *service, *replicated, *answer = NULL;
     KAP_TRY(find_service(cluster, what->name, &service, &replicated, err));

@@ -76,7 +76,7 @@ static enum kap_status check_binary(struct checker *ck, struct kap_lnode *n)
     const enum kap_op op = n->e->op;
     KAP_TRY(check_child(ck, n, n->e->left, &n->left, "left node", 0));
     KAP_TRY(check_child(ck, n, n->e->right, &n->right, "right node", 0));
-    const struct kap_rule *rule = kap_rule_find(op, n->left->const_type, n->right->const_type);
+    const struct kap_operator_rule *rule = kap_rule_find(op, n->left->const_type, n->right->const_type);
     if (!kap_op_is_math(op))
         n->const_type = KAP_BOOL;
     else if (rule)

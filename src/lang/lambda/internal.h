@@ -69,7 +69,7 @@ struct kap_code {
     size_t nargs;
     double (*math)(double);
     double (*math2)(double, double);
-    const struct kap_rule *rule; /* of an operator with two sides */
+    const struct kap_operator_rule *rule; /* of an operator with two sides */
     const struct kap_lnode *node;
     const char *error; /* what kap_code_raise says */
 };
@@ -80,7 +80,7 @@ typedef uint32_t kap_rows_op(const struct kap_rows *r, uint32_t n, const union k
                              union kap_cell *ret);
 
 /* One operator on one pair of types; kap_rules() has all that exist. */
-struct kap_rule {
+struct kap_operator_rule {
     enum kap_op op;
     enum kap_type left, right, ret;
     void (*eval)(void); /* one of kap_code.eval, by `ret` */
@@ -121,8 +121,8 @@ struct kap_lambda {
 enum kap_status kap_lambda_check(struct kap_lambda *l, struct kap_error *err);
 void kap_lnode_text(struct kap_buf *b, const struct kap_lnode *n);
 /* operators.c: NULL: no such operator on these types */
-const struct kap_rule *kap_rule_find(enum kap_op op, int left, int right);
-const struct kap_rule *kap_rules(size_t *n); /* all, for the documentation */
+const struct kap_operator_rule *kap_rule_find(enum kap_op op, int left, int right);
+const struct kap_operator_rule *kap_rules(size_t *n); /* all, for the documentation */
 bool kap_op_is_math(enum kap_op op);
 bool kap_op_is_logical(enum kap_op op);
 void kap_op_mismatch(struct kap_buf *b, enum kap_op op, int left, int right);

@@ -246,7 +246,7 @@ static bool not_match(const struct kap_code *c, struct kap_run *r)
     RULE(EQ, l, r, BOOL, eq_##suffix), RULE(NE, l, r, BOOL, ne_##suffix), RULE(LT, l, r, BOOL, lt_##suffix), \
         RULE(LE, l, r, BOOL, le_##suffix), RULE(GT, l, r, BOOL, gt_##suffix), RULE(GE, l, r, BOOL, ge_##suffix)
 
-static const struct kap_rule rules[] = {
+static const struct kap_operator_rule rules[] = {
     RULE(AND, BOOL, BOOL, BOOL, and_bb),
     RULE(OR, BOOL, BOOL, BOOL, or_bb),
     RULE(EQ, BOOL, BOOL, BOOL, eq_bb),
@@ -280,13 +280,13 @@ static const struct kap_rule rules[] = {
     SINGLE(ADD, STRING, STRING, STRING, add_ss),
 };
 
-const struct kap_rule *kap_rules(size_t *n)
+const struct kap_operator_rule *kap_rules(size_t *n)
 {
     *n = sizeof rules / sizeof *rules;
     return rules;
 }
 
-const struct kap_rule *kap_rule_find(enum kap_op op, int left, int right)
+const struct kap_operator_rule *kap_rule_find(enum kap_op op, int left, int right)
 {
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (rules[i].op == op && (int)rules[i].left == left && (int)rules[i].right == right)

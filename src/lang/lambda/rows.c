@@ -12,7 +12,7 @@ enum { REFS_MAX = 16 };
 /* --- what is known of the code --- */
 
 /* Integers cannot be divided by 0. */
-static bool rule_may_fail(const struct kap_rule *rule)
+static bool rule_may_fail(const struct kap_operator_rule *rule)
 {
     if (rule->op == KAP_OP_MOD || rule->op == KAP_OP_MATCH || rule->op == KAP_OP_NOT_MATCH)
         return true;

@@ -202,7 +202,7 @@ static struct result specialise_binary(struct spec_ctx *x, const struct kap_lnod
     const struct result left = specialise(x, n->left);
     const struct result right = specialise(x, n->right);
     const char *error = left.error ? left.error : right.error;
-    const struct kap_rule *rule = error ? NULL : kap_rule_find(n->e->op, left.type, right.type);
+    const struct kap_operator_rule *rule = error ? NULL : kap_rule_find(n->e->op, left.type, right.type);
     if (!rule && !error) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         if (math)

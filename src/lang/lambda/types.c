@@ -52,7 +52,7 @@ static unsigned unary_types(const struct typer *t, const struct kap_expr *e)
 static bool side_fits(enum kap_op op, unsigned set, bool right)
 {
     size_t n;
-    const struct kap_rule *rules = kap_rules(&n);
+    const struct kap_operator_rule *rules = kap_rules(&n);
     for (size_t i = 0; i < n; i++)
         if (rules[i].op == op && (set & SET(right ? rules[i].right : rules[i].left)))
             return true;
@@ -81,7 +81,7 @@ static unsigned binary_types(const struct typer *t, const struct kap_expr *e)
 {
     const unsigned left = types_of(t, e->left), right = types_of(t, e->right);
     size_t n;
-    const struct kap_rule *rules = kap_rules(&n);
+    const struct kap_operator_rule *rules = kap_rules(&n);
     unsigned ret = 0;
     for (size_t i = 0; i < n; i++)
         if (rules[i].op == e->op && (left & SET(rules[i].left)) && (right & SET(rules[i].right)))

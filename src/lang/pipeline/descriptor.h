@@ -157,7 +157,7 @@ struct kap_node_type {
     enum kap_status (*check)(const struct kap_graph_node *node, struct kap_error *err); /* at define; may be NULL */
     /* What the definition accepts, as in the reference, although enabling the task will fail: becomes a warning;
      * may be NULL. */
-    enum kap_status (*foresee)(const struct kap_graph_node *node, struct kap_error *err);
+    enum kap_status (*precheck)(const struct kap_graph_node *node, struct kap_error *err);
     const struct kap_node_run *run; /* NULL: built away by expand() */
 };
 

@@ -190,7 +190,7 @@ struct kap_handler_type {
     const char *gone; /* "HipChat ended in 2019": a warning when the handler is defined; NULL: the service exists */
     /* Why no event can arrive with these options, or with the configuration (options NULL): a warning at the start
      * and in the task's warnings. NULL: no reason is known. The function may be NULL. */
-    const char *(*foresee)(const void *options, const void *config);
+    const char *(*precheck)(const void *options, const void *config);
     enum kap_verdict (*send)(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                              struct kap_error *err);
     /* In addition to send(): several events of different IDs, in this order. Returns a verdict for each; `err` is

@@ -17,13 +17,13 @@ static struct kap_tz *load_zone(const char *name)
     return kap_tz_new(kap_str(name), &tz, NULL) == KAP_OK ? tz : NULL;
 }
 
-static struct kap_local find_zone(struct kap_tvalue time)
+static struct kap_local_zone find_zone(struct kap_tvalue time)
 {
-    struct kap_local zone = { 0, "UTC" };
+    struct kap_local_zone zone = { 0, "UTC" };
     if (!time.zone)
         return zone;
     if (strcmp(time.zone, "Local") == 0)
-        return kap_local(time.i);
+        return kap_local_zone(time.i);
     struct kap_tz *tz = load_zone(time.zone);
     zone.ahead_s = (int)kap_tz_ahead_s(tz, kap_instant_ns(time.i / KAP_S));
     (void)snprintf(zone.name, sizeof zone.name, "%s", kap_tz_find_abbreviation(tz, zone.ahead_s));
@@ -48,7 +48,7 @@ struct kap_civil kap_t_split_time(struct kap_tvalue time)
 
 void kap_t_format_time(struct kap_buf *b, struct kap_tvalue time, struct kap_str layout)
 {
-    const struct kap_local zone = find_zone(time);
+    const struct kap_local_zone zone = find_zone(time);
     kap_civil_format(b, split_in_zone(time.i, zone.ahead_s), layout, &zone);
 }
 

@@ -187,7 +187,7 @@ static enum kap_status eval_script(struct eval *x, const struct kap_tick_script 
     if (!x->opt->is_template && x->graph->n <= 1)
         return kap_fail(x->err, KAP_EINVAL, "task does nothing");
     report_strays(x);
-    return kap_foresee_nodes(x);
+    return kap_precheck_nodes(x);
 }
 
 /* The name that a chain starts from. */

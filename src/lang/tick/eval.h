@@ -1,5 +1,5 @@
 /* What the files of kap_tick_eval() share: eval.c goes through the statements, eval_expr.c through their expressions, lambda.c makes
- * expressions for nodes, and foresee.c finds what will not work once the task runs. */
+ * expressions for nodes, and precheck.c finds what will not work once the task runs. */
 #ifndef KAP_LANG_TICK_EVAL_H
 #define KAP_LANG_TICK_EVAL_H
 
@@ -52,9 +52,9 @@ enum kap_status kap_eval_lambda(struct eval *x, const struct kap_expr *body, con
                                 struct value *ret);
 enum kap_status kap_eval_constant(struct eval *x, const struct kap_expr *e, struct value *ret);
 
-/* foresee.c: problems become warnings, or errors in strict mode */
-enum kap_status kap_foresee_lambda(struct eval *x, const struct kap_expr *e, const struct kap_expr *at);
-enum kap_status kap_foresee_call(struct eval *x, const struct kap_bind_call *call, const struct kap_bind_target *on);
-enum kap_status kap_foresee_nodes(struct eval *x);
+/* precheck.c: problems become warnings, or errors in strict mode */
+enum kap_status kap_precheck_lambda(struct eval *x, const struct kap_expr *e, const struct kap_expr *at);
+enum kap_status kap_precheck_call(struct eval *x, const struct kap_bind_call *call, const struct kap_bind_target *on);
+enum kap_status kap_precheck_nodes(struct eval *x);
 
 #endif

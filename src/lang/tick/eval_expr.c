@@ -249,7 +249,7 @@ static enum kap_status eval_link(struct eval *x, const struct kap_expr *link, st
         hint_at(x, right);
         return st;
     }
-    KAP_TRY(kap_foresee_call(x, &call, &target));
+    KAP_TRY(kap_precheck_call(x, &call, &target));
     *v = (struct value){ .arg = { .kind = KAP_ARG_NODE, .node = target.node, .at = link }, .handler = target.handler };
     return KAP_OK;
 }

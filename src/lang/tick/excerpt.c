@@ -49,7 +49,7 @@ static bool find_invalid_regex(struct kap_str script, const char *message, int *
     struct kap_lexer lexer;
     kap_lexer_init(&lexer, script, arena);
     while (!lexer.done) {
-        const struct kap_token t = kap_lexer_next(&lexer);
+        const struct kap_tick_token t = kap_lexer_next(&lexer);
         struct kap_regex *regex = NULL;
         if (t.type == KAP_TOKEN_REGEX && kap_regex_new(kap_strn(t.text.p + 1, t.text.n - 2), &regex, NULL) != KAP_OK) {
             *line = t.line;

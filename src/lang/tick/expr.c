@@ -51,7 +51,7 @@ static struct kap_expr *list_item(struct tick_parser *p)
 
 static struct kap_expr *list(struct tick_parser *p)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LIST, &t);
     e->comment = tick_take_comment(p);
     if (!list_items(p, KAP_TOKEN_RBRACKET, list_item, e))
@@ -61,7 +61,7 @@ static struct kap_expr *list(struct tick_parser *p)
 
 /* ---- operators ---- */
 
-static bool is_operator(const struct kap_token *t)
+static bool is_operator(const struct kap_tick_token *t)
 {
     return t->type == KAP_TOKEN_OPERATOR;
 }
@@ -85,7 +85,7 @@ static int precedence(enum kap_op op)
     }
 }
 
-static struct kap_expr *binary(struct tick_parser *p, const struct kap_token *op, struct kap_expr *left,
+static struct kap_expr *binary(struct tick_parser *p, const struct kap_tick_token *op, struct kap_expr *left,
                                struct kap_expr *right, const struct kap_comment *comment)
 {
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_BINARY, op);
@@ -102,7 +102,7 @@ static struct kap_expr *binary(struct tick_parser *p, const struct kap_token *op
 static struct kap_expr *climb(struct tick_parser *p, struct kap_expr *left, int min)
 {
     while (left && is_operator(tick_peek(p)) && precedence(tick_peek(p)->op) >= min) {
-        const struct kap_token op = tick_next(p);
+        const struct kap_tick_token op = tick_next(p);
         const struct kap_comment *comment = tick_take_comment(p);
         struct kap_expr *right = primary(p);
         const int own = precedence(op.op);
@@ -144,7 +144,7 @@ static struct kap_expr *parenthesised(struct tick_parser *p)
 
 static struct kap_expr *unary(struct tick_parser *p)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_UNARY, &t);
     e->op = t.type == KAP_TOKEN_NOT ? KAP_OP_NOT : KAP_OP_NEG;
     e->comment = tick_take_comment(p);
@@ -157,7 +157,7 @@ static struct kap_expr *unary(struct tick_parser *p)
 
 static struct kap_expr *primary_unlimited(struct tick_parser *p)
 {
-    const struct kap_token *t = tick_peek(p);
+    const struct kap_tick_token *t = tick_peek(p);
     switch (t->type) {
     case KAP_TOKEN_LPAREN: return parenthesised(p);
     case KAP_TOKEN_NUMBER: return tick_number(p);
@@ -204,7 +204,7 @@ static struct kap_expr *chain(struct tick_parser *p, struct kap_expr *left)
         const enum kap_token_type type = tick_peek(p)->type;
         if (type != KAP_TOKEN_DOT && type != KAP_TOKEN_PIPE && type != KAP_TOKEN_AT)
             break;
-        const struct kap_token op = tick_next(p);
+        const struct kap_tick_token op = tick_next(p);
         struct kap_expr *e = tick_new_expr(p, KAP_EXPR_CHAIN, &op);
         p->npipes += op.type == KAP_TOKEN_PIPE;
         e->op = type == KAP_TOKEN_DOT ? KAP_OP_DOT : type == KAP_TOKEN_PIPE ? KAP_OP_PIPE : KAP_OP_AT;
@@ -241,7 +241,7 @@ static bool goes_on(enum kap_token_type type)
 
 static struct kap_expr *lambda(struct tick_parser *p)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LAMBDA, &t);
     e->comment = tick_take_comment(p);
     e->left = tick_operation(p);

@@ -134,7 +134,7 @@ enum kap_status kap_eval_lambda(struct eval *x, const struct kap_expr *body, con
     KAP_TRY(resolve(x, x->graph->arena, body, &v.nodes, &resolved));
     v.arg.lambda = resolved;
     if (v.nodes <= LAMBDA_CHECKED)
-        KAP_TRY(kap_foresee_lambda(x, resolved, at ? at : resolved));
+        KAP_TRY(kap_precheck_lambda(x, resolved, at ? at : resolved));
     *ret = v;
     return KAP_OK;
 }

@@ -111,12 +111,12 @@ static void step(struct kap_lexer *l, size_t width)
     }
 }
 
-static struct kap_token start(const struct kap_lexer *l)
+static struct kap_tick_token start(const struct kap_lexer *l)
 {
-    return (struct kap_token){ .pos = l->pos, .line = l->line, .character = (int)(l->pos - l->line_start) + 1 };
+    return (struct kap_tick_token){ .pos = l->pos, .line = l->line, .character = (int)(l->pos - l->line_start) + 1 };
 }
 
-static struct kap_token emit(struct kap_lexer *l, struct kap_token t, enum kap_token_type type, size_t end)
+static struct kap_tick_token emit(struct kap_lexer *l, struct kap_tick_token t, enum kap_token_type type, size_t end)
 {
     t.type = type;
     t.text = kap_strn(l->text.p + t.pos, end - t.pos);
@@ -128,13 +128,13 @@ static struct kap_token emit(struct kap_lexer *l, struct kap_token t, enum kap_t
     return t;
 }
 
-static struct kap_token emit_op(struct kap_lexer *l, struct kap_token t, enum kap_op op, size_t width)
+static struct kap_tick_token emit_op(struct kap_lexer *l, struct kap_tick_token t, enum kap_op op, size_t width)
 {
     t.op = op;
     return emit(l, t, KAP_TOKEN_OPERATOR, t.pos + width);
 }
 
-static struct kap_token fail(struct kap_lexer *l, struct kap_token t, const char *reason)
+static struct kap_tick_token fail(struct kap_lexer *l, struct kap_tick_token t, const char *reason)
 {
     l->done = true;
     t.type = KAP_TOKEN_ERROR;
@@ -142,7 +142,7 @@ static struct kap_token fail(struct kap_lexer *l, struct kap_token t, const char
     return t;
 }
 
-static struct kap_token unknown(struct kap_lexer *l, struct kap_token t, uint32_t r)
+static struct kap_tick_token unknown(struct kap_lexer *l, struct kap_tick_token t, uint32_t r)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     char utf8[4];
@@ -161,7 +161,7 @@ static struct kap_token unknown(struct kap_lexer *l, struct kap_token t, uint32_
 }
 
 /* A text that begins with one kind of quotation mark and ends with another was pasted from a page. */
-static struct kap_token unterminated(struct kap_lexer *l, struct kap_token t, const char *reason)
+static struct kap_tick_token unterminated(struct kap_lexer *l, struct kap_tick_token t, const char *reason)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_adds(&b, reason);
@@ -169,7 +169,7 @@ static struct kap_token unterminated(struct kap_lexer *l, struct kap_token t, co
     return fail(l, t, kap_arena_str(l->arena, kap_buf_str(&b)).p);
 }
 
-static struct kap_token lex_word(struct kap_lexer *l, struct kap_token t)
+static struct kap_tick_token lex_word(struct kap_lexer *l, struct kap_tick_token t)
 {
     static const struct {
         const char *word;
@@ -212,7 +212,7 @@ static size_t unit_width(const struct kap_lexer *l, size_t pos)
     }
 }
 
-static struct kap_token lex_number(struct kap_lexer *l, struct kap_token t)
+static struct kap_tick_token lex_number(struct kap_lexer *l, struct kap_tick_token t)
 {
     bool point = false;
     size_t end = l->pos;
@@ -228,8 +228,8 @@ static struct kap_token lex_number(struct kap_lexer *l, struct kap_token t)
 }
 
 /* From an opening quote to the closing one; a backslash in front of it takes its meaning. */
-static struct kap_token lex_quoted(struct kap_lexer *l, struct kap_token t, char quote, enum kap_token_type type,
-                                   const char *reason)
+static struct kap_tick_token lex_quoted(struct kap_lexer *l, struct kap_tick_token t, char quote,
+                                        enum kap_token_type type, const char *reason)
 {
     for (size_t end = l->pos + 1; end < l->text.n; end++) {
         if (l->text.p[end] == quote)
@@ -240,7 +240,7 @@ static struct kap_token lex_quoted(struct kap_lexer *l, struct kap_token t, char
     return unterminated(l, t, reason);
 }
 
-static struct kap_token lex_string(struct kap_lexer *l, struct kap_token t)
+static struct kap_tick_token lex_string(struct kap_lexer *l, struct kap_tick_token t)
 {
     const char *rest = l->text.p + l->pos;
     const size_t n = l->text.n - l->pos;
@@ -252,7 +252,7 @@ static struct kap_token lex_string(struct kap_lexer *l, struct kap_token t)
     return emit(l, t, KAP_TOKEN_STRING, l->pos + (size_t)(close - rest) + 3);
 }
 
-static bool lex_operator(struct kap_lexer *l, struct kap_token *t, uint8_t c)
+static bool lex_operator(struct kap_lexer *l, struct kap_tick_token *t, uint8_t c)
 {
     const uint8_t next = byte_at(l, l->pos + 1);
     switch (c) {
@@ -278,7 +278,7 @@ static bool lex_operator(struct kap_lexer *l, struct kap_token *t, uint8_t c)
     }
 }
 
-static bool lex_sign(struct kap_lexer *l, struct kap_token *t, uint8_t c)
+static bool lex_sign(struct kap_lexer *l, struct kap_tick_token *t, uint8_t c)
 {
     enum kap_token_type type = KAP_TOKEN_ERROR;
     switch (c) {
@@ -369,12 +369,12 @@ const struct kap_comment *kap_comment_join(struct kap_arena *arena, const struct
     return c;
 }
 
-struct kap_token kap_lexer_next(struct kap_lexer *l)
+struct kap_tick_token kap_lexer_next(struct kap_lexer *l)
 {
     if (l->done)
         return fail(l, start(l), "");
     const struct kap_comment *comment = lex_space(l);
-    struct kap_token t = start(l);
+    struct kap_tick_token t = start(l);
     t.comment = comment;
     size_t width = 0;
     const uint32_t r = rune_at(l, l->pos, &width);

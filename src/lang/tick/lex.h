@@ -34,7 +34,7 @@ enum kap_token_type {
     KAP_TOKEN_OPERATOR, /* binary; also the minus sign */
 };
 
-struct kap_token {
+struct kap_tick_token {
     enum kap_token_type type;
     enum kap_op op;                    /* OPERATOR */
     size_t pos;                        /* byte offset */
@@ -54,7 +54,7 @@ struct kap_lexer {
 };
 
 void kap_lexer_init(struct kap_lexer *l, struct kap_str text, struct kap_arena *arena);
-struct kap_token kap_lexer_next(struct kap_lexer *l);
+struct kap_tick_token kap_lexer_next(struct kap_lexer *l);
 /* As messages spell it: "identifier", "(", "AND". */
 const char *kap_token_name(enum kap_token_type type, enum kap_op op);
 /* The lines of both, `a` first; either may be NULL. */

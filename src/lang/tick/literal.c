@@ -20,7 +20,7 @@ static struct kap_str unquote(struct tick_parser *p, struct kap_str s, char quot
     return kap_strn(out, n);
 }
 
-static struct kap_str inner(const struct kap_token *t, size_t quotes)
+static struct kap_str inner(const struct kap_tick_token *t, size_t quotes)
 {
     return kap_strn(t->text.p + quotes, t->text.n - 2 * quotes);
 }
@@ -39,7 +39,7 @@ static bool octal(struct kap_str s, int64_t *ret)
 
 struct kap_expr *tick_number(struct tick_parser *p)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
     e->comment = tick_take_comment(p);
     e->text = t.text;
@@ -60,7 +60,7 @@ struct kap_expr *tick_number(struct tick_parser *p)
 
 struct kap_expr *tick_duration(struct tick_parser *p)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
     e->comment = tick_take_comment(p);
     e->text = t.text;
@@ -74,7 +74,7 @@ struct kap_expr *tick_duration(struct tick_parser *p)
 
 struct kap_expr *tick_string(struct tick_parser *p)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
     e->comment = tick_take_comment(p);
     if (t.text.n >= 6 && memcmp(t.text.p, "'''", 3) == 0) {
@@ -88,7 +88,7 @@ struct kap_expr *tick_string(struct tick_parser *p)
 
 struct kap_expr *tick_regex(struct tick_parser *p)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
     e->comment = tick_take_comment(p);
     e->text = inner(&t, 1);
@@ -105,7 +105,7 @@ struct kap_expr *tick_regex(struct tick_parser *p)
 
 struct kap_expr *tick_boolean(struct tick_parser *p)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
     e->comment = tick_take_comment(p);
     e->value = kap_value_b(t.type == KAP_TOKEN_TRUE);
@@ -114,7 +114,7 @@ struct kap_expr *tick_boolean(struct tick_parser *p)
 
 struct kap_expr *tick_star(struct tick_parser *p)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_STAR, &t);
     e->comment = tick_take_comment(p);
     return e;

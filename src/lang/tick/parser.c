@@ -17,20 +17,20 @@ void tick_parser_init(struct tick_parser *p, struct kap_str text, struct kap_are
 
 /* ---- tokens ---- */
 
-const struct kap_token *tick_peek_at(struct tick_parser *p, int k)
+const struct kap_tick_token *tick_peek_at(struct tick_parser *p, int k)
 {
     while (p->nlook <= k)
         p->look[p->nlook++] = kap_lexer_next(&p->lexer);
     return &p->look[k];
 }
 
-const struct kap_token *tick_peek(struct tick_parser *p)
+const struct kap_tick_token *tick_peek(struct tick_parser *p)
 {
     return tick_peek_at(p, 0);
 }
 
 /* A comment that does not belong to a token stays in the script: it moves to the next one. */
-struct kap_token tick_next(struct tick_parser *p)
+struct kap_tick_token tick_next(struct tick_parser *p)
 {
     (void)tick_peek(p);
     const struct kap_comment *left = p->last.comment;
@@ -64,7 +64,7 @@ static struct kap_str around(struct kap_str text, size_t at)
     return newline ? kap_strn(near.p, (size_t)(newline - near.p)) : near;
 }
 
-void *tick_unexpected(struct tick_parser *p, const struct kap_token *t, const char *expected)
+void *tick_unexpected(struct tick_parser *p, const struct kap_tick_token *t, const char *expected)
 {
     if (p->status != KAP_OK)
         return NULL;
@@ -84,7 +84,7 @@ void *tick_failed(struct tick_parser *p, enum kap_status status)
     return NULL;
 }
 
-void *tick_too_deep(struct tick_parser *p, const struct kap_token *t, int limit)
+void *tick_too_deep(struct tick_parser *p, const struct kap_tick_token *t, int limit)
 {
     return tick_failed(p, kap_fail(p->err, KAP_ELIMIT, "expression is nested more than %d levels deep line %d char %d",
                                    limit, t->line, t->character));
@@ -92,7 +92,7 @@ void *tick_too_deep(struct tick_parser *p, const struct kap_token *t, int limit)
 
 bool tick_expect(struct tick_parser *p, enum kap_token_type type)
 {
-    const struct kap_token t = tick_next(p);
+    const struct kap_tick_token t = tick_next(p);
     if (t.type == type)
         return true;
     char quoted[32];
@@ -103,7 +103,7 @@ bool tick_expect(struct tick_parser *p, enum kap_token_type type)
 
 /* ---- expressions ---- */
 
-struct kap_expr *tick_new_expr(struct tick_parser *p, enum kap_expr_kind kind, const struct kap_token *at)
+struct kap_expr *tick_new_expr(struct tick_parser *p, enum kap_expr_kind kind, const struct kap_tick_token *at)
 {
     struct kap_expr *e = KAP_ARENA_NEW(p->arena, struct kap_expr);
     e->kind = kind;
@@ -117,6 +117,6 @@ struct kap_expr *tick_check_depth(struct tick_parser *p, struct kap_expr *e)
 {
     if (e->depth <= KAP_TICK_DEPTH)
         return e;
-    const struct kap_token at = { .line = e->line, .character = e->character };
+    const struct kap_tick_token at = { .line = e->line, .character = e->character };
     return tick_too_deep(p, &at, KAP_TICK_DEPTH);
 }

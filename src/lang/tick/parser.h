@@ -9,9 +9,9 @@ struct tick_parser {
     struct kap_lexer lexer;
     struct kap_arena *arena;
     struct kap_tick_regexes *regexes;
-    struct kap_token look[2]; /* read ahead */
+    struct kap_tick_token look[2]; /* read ahead */
     int nlook;
-    struct kap_token last; /* taken latest */
+    struct kap_tick_token last; /* taken latest */
     int nesting;
     size_t npipes;
     struct kap_error *err;
@@ -22,18 +22,18 @@ struct tick_parser {
 
 void tick_parser_init(struct tick_parser *p, struct kap_str text, struct kap_arena *arena,
                       struct kap_tick_regexes *regexes, struct kap_error *err);
-const struct kap_token *tick_peek(struct tick_parser *p);
-const struct kap_token *tick_peek_at(struct tick_parser *p, int k); /* 1: the one after the next */
-struct kap_token tick_next(struct tick_parser *p);
+const struct kap_tick_token *tick_peek(struct tick_parser *p);
+const struct kap_tick_token *tick_peek_at(struct tick_parser *p, int k); /* 1: the one after the next */
+struct kap_tick_token tick_next(struct tick_parser *p);
 bool tick_expect(struct tick_parser *p, enum kap_token_type type);  /* takes the next one, which must be of that type */
 const struct kap_comment *tick_take_comment(struct tick_parser *p); /* what stands in front of the token taken latest */
 
 /* Failures; all return NULL. */
-void *tick_unexpected(struct tick_parser *p, const struct kap_token *t, const char *expected);
+void *tick_unexpected(struct tick_parser *p, const struct kap_tick_token *t, const char *expected);
 void *tick_failed(struct tick_parser *p, enum kap_status status); /* the message is in err */
-void *tick_too_deep(struct tick_parser *p, const struct kap_token *t, int limit);
+void *tick_too_deep(struct tick_parser *p, const struct kap_tick_token *t, int limit);
 
-struct kap_expr *tick_new_expr(struct tick_parser *p, enum kap_expr_kind kind, const struct kap_token *at);
+struct kap_expr *tick_new_expr(struct tick_parser *p, enum kap_expr_kind kind, const struct kap_tick_token *at);
 struct kap_expr *tick_check_depth(struct tick_parser *p, struct kap_expr *e); /* e; NULL: the tree is too deep */
 
 /* ---- literal.c; each takes the next token, NULL: it failed ---- */

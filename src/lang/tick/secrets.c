@@ -114,7 +114,7 @@ static void write_hidden(struct kap_str text, const struct kap_map *places, stru
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_lexer lexer;
-    struct kap_token t;
+    struct kap_tick_token t;
     size_t from = 0, valid = 0;
     kap_lexer_init(&lexer, text, arena);
     while ((t = kap_lexer_next(&lexer)).type != KAP_TOKEN_EOF && t.type != KAP_TOKEN_ERROR) {

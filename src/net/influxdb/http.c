@@ -2,7 +2,7 @@
 #include "net/influxdb/internal.h"
 
 #include "base/clock.h"
-#include "base/blocked.h"
+#include "base/blocked_addresses.h"
 #include "base/http.h"
 #include "base/mem.h"
 #include "base/percent.h"
@@ -32,14 +32,14 @@ void kap_influxdb_give_handle(struct kap_influxdb *db, CURL *h)
     curl_easy_cleanup(h);
 }
 
-void kap_influxdb_answer_done(struct kap_influxdb_answer *a)
+void kap_influxdb_response_done(struct kap_influxdb_response *a)
 {
     kap_buf_done(&a->text);
 }
 
 static size_t keep(char *p, size_t size, size_t n, void *ctx)
 {
-    struct kap_influxdb_answer *a = ctx;
+    struct kap_influxdb_response *a = ctx;
     kap_buf_addn(&a->text, p, size * n);
     return size * n;
 }
@@ -90,7 +90,7 @@ void kap_influxdb_watch_connection(CURL *h)
 }
 
 void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const char *url,
-                        const struct kap_influxdb_call *c, struct kap_influxdb_answer *a)
+                        const struct kap_influxdb_call *c, struct kap_influxdb_response *a)
 {
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
     const int64_t timeout_ns = s->timeout_ns > 0 ? s->timeout_ns : KAP_INFLUXDB_TIMEOUT_NS;
@@ -98,7 +98,7 @@ void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const ch
     a->retry_after_s = 0;
     a->why[0] = '\0';
     kap_buf_reset(&a->text);
-    a->text.max = KAP_INFLUXDB_ANSWER_BYTES;
+    a->text.max = KAP_INFLUXDB_RESPONSE_BYTES;
     curl_easy_reset(h);
     struct curl_slist *headers = curl_slist_append(NULL, "Expect:");
     if (c->body.n) /* else curl says that it is a form, which InfluxDB 3 wants of a query */
@@ -119,7 +119,7 @@ void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const ch
     }
 }
 
-void kap_influxdb_end(CURL *h, CURLcode code, struct kap_influxdb_answer *a)
+void kap_influxdb_end(CURL *h, CURLcode code, struct kap_influxdb_response *a)
 {
     curl_off_t retry_after_s = 0;
     kap_http_note_result(h, code);
@@ -140,7 +140,7 @@ bool kap_influxdb_worth_repeating(long status)
 }
 
 void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct kap_influxdb_call *c,
-                       struct kap_influxdb_answer *a)
+                       struct kap_influxdb_response *a)
 {
     const size_t first = atomic_load(&s->url);
     for (size_t i = 0; i < s->nurls; i++) {
@@ -163,7 +163,7 @@ void kap_influxdb_parameter(struct kap_buf *path, const char *name, struct kap_s
     kap_url_escape_part(path, value);
 }
 
-enum kap_status kap_influxdb_refused(const struct kap_influxdb_answer *a, struct kap_error *err)
+enum kap_status kap_influxdb_refused(const struct kap_influxdb_response *a, struct kap_error *err)
 {
     return a->status == 0 ? kap_fail(err, KAP_EIO, "%s", a->why)
                           : kap_result_refusal(a->status, kap_buf_str(&a->text), err);

@@ -332,7 +332,7 @@ static enum kap_status call(struct kap_influxdb *db, struct kap_str cluster, con
     if (!s)
         return KAP_ENOTFOUND;
     CURL *h = kap_influxdb_take_handle(db);
-    struct kap_influxdb_answer a = { 0 };
+    struct kap_influxdb_response a = { 0 };
     enum kap_status st = h ? KAP_OK : kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
     if (h)
         kap_influxdb_call(h, s, &(struct kap_influxdb_call){ .path = path, .post = post, .cancel = &db->cancelled },
@@ -343,7 +343,7 @@ static enum kap_status call(struct kap_influxdb *db, struct kap_str cluster, con
         kap_buf_add(ret, kap_buf_str(&a.text));
     if (ret_status)
         *ret_status = a.status;
-    kap_influxdb_answer_done(&a);
+    kap_influxdb_response_done(&a);
     kap_influxdb_give_handle(db, h);
     kap_influxdb_settings_unref(s);
     return st;
@@ -391,14 +391,14 @@ static bool makes_databases_itself(struct kap_influxdb *db, struct kap_str clust
     bool found = false;
     struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, NULL);
     CURL *h = s ? kap_influxdb_take_handle(db) : NULL;
-    struct kap_influxdb_answer a = { 0 };
+    struct kap_influxdb_response a = { 0 };
     if (h) {
         struct curl_header *version;
         kap_influxdb_call(h, s, &(struct kap_influxdb_call){ .path = "ping", .cancel = &db->cancelled }, &a);
         found = a.status && curl_easy_header(h, "X-Influxdb-Version", 0, CURLH_HEADER, -1, &version) == CURLHE_OK &&
                 strtol(version->value + (version->value[0] == 'v'), NULL, 10) >= 3;
     }
-    kap_influxdb_answer_done(&a);
+    kap_influxdb_response_done(&a);
     kap_influxdb_give_handle(db, h);
     kap_influxdb_settings_unref(s);
     return found;

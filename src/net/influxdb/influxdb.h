@@ -18,7 +18,7 @@
 #include <stdatomic.h>
 
 struct kap_influxdb;
-struct kap_receipt;
+struct kap_completion;
 
 #define KAP_INFLUXDB_QUEUE_BYTES (64 << 20) /* waiting for one cluster */
 
@@ -67,7 +67,7 @@ struct kap_influxdb_write {
     bool create;                       /* the database is made again when it is not there any more */
     bool more;                         /* later lines with the same receipt belong to the same request */
     bool shared;                       /* kap_influxdb_on_end() is called for the lines */
-    struct kap_receipt *receipt;       /* gets the result for the points; may be NULL */
+    struct kap_completion *receipt;    /* gets the result for the points; may be NULL */
 };
 /* Queues a write. KAP_ENOTFOUND: "no such InfluxDB config NAME". */
 enum kap_status kap_influxdb_write(struct kap_influxdb *db, const struct kap_influxdb_write *w, struct kap_error *err);

@@ -2,7 +2,7 @@
 #ifndef KAP_NET_INFLUXDB_INTERNAL_H
 #define KAP_NET_INFLUXDB_INTERNAL_H
 
-#include "base/steady.h"
+#include "base/steady_clock.h"
 #include "net/influxdb/influxdb.h"
 #include "base/lock.h"
 
@@ -11,8 +11,8 @@
 #include <stdatomic.h>
 
 #define KAP_INFLUXDB_TIMEOUT_NS (30 * INT64_C(1000000000))
-#define KAP_INFLUXDB_HANDLES 64             /* with open connections, for the next calls */
-#define KAP_INFLUXDB_ANSWER_BYTES (4 << 20) /* of an answer that is kept whole */
+#define KAP_INFLUXDB_HANDLES 64               /* with open connections, for the next calls */
+#define KAP_INFLUXDB_RESPONSE_BYTES (4 << 20) /* of an answer that is kept whole */
 
 /* How a cluster is reached: immutable but for the URL in use, and counted, so that a change of the
  * configuration disturbs no request under way. */
@@ -31,7 +31,7 @@ struct kap_influxdb_settings {
 struct kap_write_entry;
 struct kap_write_queue;
 
-struct kap_influxdb_answer {
+struct kap_influxdb_response {
     long status; /* 0: there was no answer */
     int64_t retry_after_s;
     char why[CURL_ERROR_SIZE];
@@ -55,7 +55,7 @@ struct kap_write_place { /* a queue and its request */
     struct kap_buf path, packed;
     struct kap_influxdb_call call;
     bool is_write;
-    struct kap_influxdb_answer answer;
+    struct kap_influxdb_response answer;
 };
 
 struct kap_influxdb_sender;
@@ -147,13 +147,13 @@ void kap_influxdb_give_handle(struct kap_influxdb *db, CURL *h); /* NULL is fine
 void kap_influxdb_watch_connection(CURL *h);
 
 /* http.c: one request to any of the URLs, the last good one first. */
-void kap_influxdb_answer_done(struct kap_influxdb_answer *a);
+void kap_influxdb_response_done(struct kap_influxdb_response *a);
 void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct kap_influxdb_call *c,
-                       struct kap_influxdb_answer *ret);
+                       struct kap_influxdb_response *ret);
 /* The same in two halves, at one URL: all but the transfer. What `c` and `a` hold must stay until the end. */
 void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const char *url,
-                        const struct kap_influxdb_call *c, struct kap_influxdb_answer *a);
-void kap_influxdb_end(CURL *h, CURLcode code, struct kap_influxdb_answer *a);
+                        const struct kap_influxdb_call *c, struct kap_influxdb_response *a);
+void kap_influxdb_end(CURL *h, CURLcode code, struct kap_influxdb_response *a);
 bool kap_influxdb_worth_repeating(long status);
 /* Sets what every request needs; further headers are added to `headers`, which is the handle's until the
  * request is over. */
@@ -163,6 +163,6 @@ void kap_influxdb_bearer(struct kap_buf *b, struct kap_str username, int64_t exp
 /* "path?a=b&c=d": adds a parameter, escaped. */
 void kap_influxdb_parameter(struct kap_buf *path, const char *name, struct kap_str value);
 /* The error in an answer: its own text, else why there is none. */
-enum kap_status kap_influxdb_refused(const struct kap_influxdb_answer *a, struct kap_error *err);
+enum kap_status kap_influxdb_refused(const struct kap_influxdb_response *a, struct kap_error *err);
 
 #endif

@@ -2,7 +2,7 @@
 #include "net/influxdb/query.h"
 
 #include "base/gotime.h"
-#include "base/blocked.h"
+#include "base/blocked_addresses.h"
 #include "base/duration.h"
 #include "base/http.h"
 #include "base/json_member.h"

@@ -3,7 +3,7 @@
 #include "base/arena.h"
 #include "base/mem.h"
 #include "base/gzip.h"
-#include "net/influxdb/cut.h"
+#include "net/influxdb/split_lines.h"
 #include "net/influxdb/internal.h"
 #include "net/influxdb/spool.h"
 #include "net/influxdb/write_queue.h"
@@ -114,11 +114,11 @@ bool kap_influxdb_is_reached(struct kap_influxdb *db, struct kap_str cluster, in
     const struct kap_influxdb_call ping = { .path = "ping", .cancel = &db->cancelled, .timeout_ns = timeout_ns };
     struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, NULL);
     CURL *h = s ? kap_influxdb_take_handle(db) : NULL;
-    struct kap_influxdb_answer a = { 0 };
+    struct kap_influxdb_response a = { 0 };
     if (h)
         kap_influxdb_call(h, s, &ping, &a);
     const bool is_reached = a.status != 0;
-    kap_influxdb_answer_done(&a);
+    kap_influxdb_response_done(&a);
     kap_influxdb_give_handle(db, h);
     kap_influxdb_settings_unref(s);
     return is_reached;

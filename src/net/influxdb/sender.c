@@ -107,7 +107,7 @@ static void free_request(struct kap_write_place *p)
 
 static void end_request(struct kap_influxdb_sender *s, struct kap_write_place *p, CURLcode code)
 {
-    struct kap_influxdb_answer *a = &p->answer;
+    struct kap_influxdb_response *a = &p->answer;
     curl_multi_remove_handle(s->multi, p->handle);
     kap_influxdb_end(p->handle, code, a);
     const bool answered = !kap_influxdb_worth_repeating(a->status);
@@ -382,7 +382,7 @@ void kap_influxdb_sender_free(struct kap_influxdb_sender *s)
         struct kap_write_place *p = s->places[i];
         kap_write_queue_free(p->queue);
         curl_easy_cleanup(p->handle);
-        kap_influxdb_answer_done(&p->answer);
+        kap_influxdb_response_done(&p->answer);
         kap_buf_done(&p->path);
         kap_free(p);
     }
@@ -471,7 +471,7 @@ enum kap_status kap_influxdb_write(struct kap_influxdb *db, const struct kap_inf
                                    .create = w->create,
                                    .more = w->more,
                                    .shared = w->shared,
-                                   .receipt = kap_receipt_ref(w->receipt) };
+                                   .receipt = kap_completion_ref(w->receipt) };
     kap_write_entry_set_lines(e, w->lines);
     kap_lock(&db->lock);
     struct kap_influxdb_sender *s = find_sender(db, c);

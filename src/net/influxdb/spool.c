@@ -349,9 +349,9 @@ struct kap_spool_names kap_spool_names(const struct kap_spool *s)
     return (struct kap_spool_names){ kap_str(s->cluster), kap_str(s->db), kap_str(s->rp) };
 }
 
-void kap_spool_figures(const struct kap_spool *s, struct kap_spool_figures *ret)
+void kap_spool_stats(const struct kap_spool *s, struct kap_spool_stats *ret)
 {
-    *ret = (struct kap_spool_figures){ .bytes = kap_seglog_bytes(&s->log), .damaged = s->walk.damaged };
+    *ret = (struct kap_spool_stats){ .bytes = kap_seglog_bytes(&s->log), .damaged = s->walk.damaged };
     for (size_t i = 0; i < s->log.n; i++)
         ret->points += s->log.v[i].items;
     if (s->log.n && s->log.v[0].number == s->head.segment)

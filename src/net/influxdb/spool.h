@@ -47,11 +47,11 @@ void kap_spool_done(struct kap_spool *s, struct kap_seglog_place until);
 /* Where the segment after the first one begins; the tail when there is none. */
 struct kap_seglog_place kap_spool_second(const struct kap_spool *s);
 
-struct kap_spool_figures {
+struct kap_spool_stats {
     int64_t points, came_ns; /* waiting; when the first segment's oldest record came, 0: nothing waits */
     uint64_t bytes;          /* on disk */
     uint64_t damaged;        /* bytes that were passed over */
 };
-void kap_spool_figures(const struct kap_spool *s, struct kap_spool_figures *ret);
+void kap_spool_stats(const struct kap_spool *s, struct kap_spool_stats *ret);
 
 #endif

@@ -1,7 +1,7 @@
 #include "net/influxdb/standby.h"
 
 #include "base/mem.h"
-#include "base/receipt.h"
+#include "base/completion.h"
 #include "base/lock.h"
 
 #define REPORTS_NS (5 * INT64_C(1000000000))     /* the writing member reports points within this time */
@@ -161,7 +161,7 @@ void kap_standby_hold_doubted(struct kap_standby *s, struct kap_str task, const 
     p->w.precision = keep(&p->text, w->precision);
     p->w.lines = keep(&p->text, w->lines);
     p->w.more = false;
-    p->w.receipt = kap_receipt_ref(w->receipt);
+    p->w.receipt = kap_completion_ref(w->receipt);
     kap_lock(&s->lock);
     *s->end = p;
     s->end = &p->next;
@@ -235,7 +235,7 @@ static void end_piece(const struct kap_standby *s, struct piece *p)
         p->w.receipt->told(p->w.receipt, p->arrived, 0);
     if (p->w.lines.n)
         s->opts.write(s->opts.ctx, &p->w);
-    kap_receipt_unref(p->w.receipt);
+    kap_completion_unref(p->w.receipt);
     kap_buf_done(&p->text);
     kap_free(p);
 }

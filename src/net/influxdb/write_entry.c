@@ -69,7 +69,7 @@ void kap_write_entry_free(struct kap_write_entry *e)
     if (!has_spare_size(e->lines.cap) || !keep_spare(&e->lines))
         kap_buf_done(&e->lines);
     kap_buf_done(&e->packed);
-    kap_receipt_unref(e->receipt);
+    kap_completion_unref(e->receipt);
     kap_free(e);
 }
 

@@ -4,7 +4,7 @@
 #define KAP_NET_INFLUXDB_WRITE_ENTRY_H
 
 #include "base/buf.h"
-#include "base/receipt.h"
+#include "base/completion.h"
 #include "base/sym.h"
 #include "net/influxdb/spool.h"
 
@@ -18,13 +18,13 @@ struct kap_write_entry {
     const struct kap_sym *db, *rp, *precision, *consistency;
     struct kap_buf lines;
     struct kap_write_range range;
-    int64_t since_ns, came_ns;   /* when they were handed over: of the monotonic clock, of base/steady.h */
-    int64_t ready_ns;            /* when the last of them were, monotonic */
-    bool create;                 /* the database is to be made when it is not there */
-    bool shared;                 /* its lines are reported when they have their final answer */
-    bool more;                   /* later lines with the same receipt belong to the request */
-    struct kap_receipt *receipt; /* referenced; NULL: no result is needed */
-    uint64_t number;             /* the caller's */
+    int64_t since_ns, came_ns;      /* when they were handed over: of the monotonic clock, of base/steady_clock.h */
+    int64_t ready_ns;               /* when the last of them were, monotonic */
+    bool create;                    /* the database is to be made when it is not there */
+    bool shared;                    /* its lines are reported when they have their final answer */
+    bool more;                      /* later lines with the same receipt belong to the request */
+    struct kap_completion *receipt; /* referenced; NULL: no result is needed */
+    uint64_t number;                /* the caller's */
 
     /* On disk. */
     bool loaded;                     /* it comes from there: `packed` is what lies there, `lines` may be empty */

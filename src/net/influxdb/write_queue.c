@@ -4,8 +4,8 @@
 #include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "net/influxdb/blame.h"
-#include "net/influxdb/cut.h"
+#include "net/influxdb/rejected_lines.h"
+#include "net/influxdb/split_lines.h"
 #include "base/gzip.h"
 #include "net/influxdb/influxdb.h"
 
@@ -306,7 +306,7 @@ static void part_refused(struct kap_write_queue *q, struct kap_str why)
     }
     KAP_AUTO_BUF struct kap_buf blamed = { 0 }, others = { 0 };
     const struct kap_str left = unit_lines(q), part = kap_strn(left.p, KAP_MIN(left.n, q->part));
-    kap_blame_lines(part, why, &blamed, &others);
+    kap_find_rejected_lines(part, why, &blamed, &others);
     if (blamed.n == 0 || others.n == 0) {
         refuse_lines(q, part, why);
         part_taken(q);
@@ -490,11 +490,11 @@ void kap_write_queue_drop(struct kap_write_queue *q, size_t bytes, const char *r
 
 void kap_write_queue_stats(const struct kap_write_queue *q, struct kap_write_queue_stats *ret)
 {
-    struct kap_spool_figures disk = { 0 }, aside = { 0 };
+    struct kap_spool_stats disk = { 0 }, aside = { 0 };
     if (q->spool)
-        kap_spool_figures(q->spool, &disk);
+        kap_spool_stats(q->spool, &disk);
     if (q->aside)
-        kap_spool_figures(q->aside, &aside);
+        kap_spool_stats(q->aside, &aside);
     const struct kap_write_entry *oldest = q->suspect.first   ? q->suspect.first
                                            : q->unit.first    ? q->unit.first
                                            : q->waiting.first ? q->waiting.first

@@ -52,10 +52,10 @@ struct kap_write_queue_stats {
     int64_t written, refused, dropped, points; /* points: taken; refused by InfluxDB; given up; waiting */
     size_t memory;                             /* bytes that wait in memory */
     uint64_t disk, damaged;                    /* bytes of files; that could not be read */
-    int64_t came_ns;                           /* when the oldest that waits came, by base/steady.h; 0: nothing does */
-    int64_t aside;                             /* points that were refused and are kept */
-    bool behind, waits, paused, kept;          /* waits: until an operator has done something; kept: on disk */
-    long status;                               /* of the last failure, and what it said */
+    int64_t came_ns;                  /* when the oldest that waits came, by base/steady_clock.h; 0: nothing does */
+    int64_t aside;                    /* points that were refused and are kept */
+    bool behind, waits, paused, kept; /* waits: until an operator has done something; kept: on disk */
+    long status;                      /* of the last failure, and what it said */
     const char *error;
 };
 void kap_write_queue_stats(const struct kap_write_queue *q, struct kap_write_queue_stats *ret); /* borrowed from it */
@@ -77,7 +77,7 @@ bool kap_write_queue_save(struct kap_write_queue *q);
 const char *kap_write_queue_flush(struct kap_write_queue *q);
 /* Gives up the oldest segment on disk; false: there is none. */
 bool kap_write_queue_drop_segment(struct kap_write_queue *q, const char *reason);
-/* Gives up what came before a date of base/steady.h; how many points. */
+/* Gives up what came before a date of base/steady_clock.h; how many points. */
 int64_t kap_write_queue_expire(struct kap_write_queue *q, int64_t before_ns, const char *reason);
 /* What was refused and kept: is tried again; is given up. How many points. */
 int64_t kap_write_queue_retry(struct kap_write_queue *q);

@@ -7,7 +7,7 @@
 enum { KAP_JOIN_POINTS = 5000 };
 #define KAP_JOIN_BYTES (1u << 20)
 
-struct kap_owed; /* write_spill.c */
+struct kap_spooled_completion; /* write_spill.c */
 
 struct kap_write_queue {
     char *cluster;
@@ -39,7 +39,7 @@ struct kap_write_queue {
     struct kap_seglog_place next, end; /* what is there alone */
     int64_t backlog, synced_ns;        /* its points; when they were last made to survive a power cut */
     bool disk_fails;
-    struct kap_owed *owed; /* senders that get its result, in its order */
+    struct kap_spooled_completion *owed; /* senders that get its result, in its order */
     size_t nowed, owed_at, cap_owed;
     struct kap_buf text;
 };

@@ -15,18 +15,18 @@
 #define ASIDE_BYTES (256u << 20)
 enum { MEMORY_ENTRIES = 10000, OWED_MAX = 10000 };
 
-struct kap_owed { /* the next points on disk have this receipt; NULL: none */
-    struct kap_receipt *receipt;
+struct kap_spooled_completion { /* the next points on disk have this receipt; NULL: none */
+    struct kap_completion *receipt;
     int64_t points;
 };
 
 /* --- receipts --- */
 
-static void owe(struct kap_write_queue *q, struct kap_receipt *receipt, int64_t points)
+static void owe(struct kap_write_queue *q, struct kap_completion *receipt, int64_t points)
 {
-    struct kap_owed *last = q->nowed > q->owed_at ? &q->owed[q->nowed - 1] : NULL;
+    struct kap_spooled_completion *last = q->nowed > q->owed_at ? &q->owed[q->nowed - 1] : NULL;
     if (last && last->receipt != receipt && q->nowed - q->owed_at >= OWED_MAX) {
-        kap_receipt_unref(last->receipt); /* with so many alternating senders, some get no result */
+        kap_completion_unref(last->receipt); /* with so many alternating senders, some get no result */
         last->receipt = receipt = NULL;
     }
     if (last && last->receipt == receipt) {
@@ -39,23 +39,23 @@ static void owe(struct kap_write_queue *q, struct kap_receipt *receipt, int64_t 
         q->owed_at = 0;
     }
     KAP_GROW(q->owed, q->cap_owed, q->nowed + 1);
-    q->owed[q->nowed++] = (struct kap_owed){ kap_receipt_ref(receipt), points };
+    q->owed[q->nowed++] = (struct kap_spooled_completion){ kap_completion_ref(receipt), points };
 }
 
-static void owe_first(struct kap_write_queue *q, struct kap_receipt *receipt, int64_t points)
+static void owe_first(struct kap_write_queue *q, struct kap_completion *receipt, int64_t points)
 {
     if (q->owed_at == 0) {
         KAP_GROW(q->owed, q->cap_owed, q->nowed + 1);
         memmove(q->owed + 1, q->owed, q->nowed++ * sizeof *q->owed);
         q->owed_at++;
     }
-    q->owed[--q->owed_at] = (struct kap_owed){ kap_receipt_ref(receipt), points };
+    q->owed[--q->owed_at] = (struct kap_spooled_completion){ kap_completion_ref(receipt), points };
 }
 
 void kap_queue_pay(struct kap_write_queue *q, int64_t points, int64_t refused)
 {
     while (points > 0 && q->owed_at < q->nowed) {
-        struct kap_owed *o = &q->owed[q->owed_at];
+        struct kap_spooled_completion *o = &q->owed[q->owed_at];
         const int64_t n = KAP_MIN(points, o->points), lost = KAP_MIN(refused, n);
         if (o->receipt)
             o->receipt->told(o->receipt, n - lost, lost > 0);
@@ -63,7 +63,7 @@ void kap_queue_pay(struct kap_write_queue *q, int64_t points, int64_t refused)
         refused -= lost;
         o->points -= n;
         if (o->points == 0) {
-            kap_receipt_unref(o->receipt);
+            kap_completion_unref(o->receipt);
             q->owed_at++;
         }
     }
@@ -289,13 +289,13 @@ void kap_queue_settle(struct kap_write_queue *q)
 void kap_write_queue_keep(struct kap_write_queue *q, const struct kap_spool_folder *folder, struct kap_spool *waiting)
 {
     const struct kap_spool_names names = { kap_str(q->cluster), kap_sym_str(q->db), kap_sym_str(q->rp) };
-    struct kap_spool_figures f;
+    struct kap_spool_stats f;
     q->dir = kap_strdup(folder->dir);
     q->segment_bytes = folder->segment_bytes;
     q->spool = waiting ? waiting : kap_spool_new(q->dir, &names, q->segment_bytes);
     q->next = kap_spool_head(q->spool);
     q->end = kap_spool_tail(q->spool);
-    kap_spool_figures(q->spool, &f);
+    kap_spool_stats(q->spool, &f);
     q->backlog = f.points;
     q->behind = kap_queue_has_backlog(q);
     if (q->backlog)
@@ -308,7 +308,7 @@ void kap_write_queue_keep(struct kap_write_queue *q, const struct kap_spool_fold
 void kap_queue_free_spill(struct kap_write_queue *q)
 {
     for (; q->owed_at < q->nowed; q->owed_at++)
-        kap_receipt_unref(q->owed[q->owed_at].receipt);
+        kap_completion_unref(q->owed[q->owed_at].receipt);
     kap_free(q->owed);
     kap_spool_close(q->spool);
     kap_spool_close(q->aside);
@@ -402,7 +402,7 @@ bool kap_queue_put_aside(struct kap_write_queue *q, struct kap_str lines, const 
 {
     const struct kap_spool_names names = { kap_str(q->cluster), kap_sym_str(q->db), kap_sym_str(q->rp) };
     struct kap_seglog_place at;
-    struct kap_spool_figures f;
+    struct kap_spool_stats f;
     if (!q->spool)
         return false;
     if (!q->aside) {
@@ -415,16 +415,16 @@ bool kap_queue_put_aside(struct kap_write_queue *q, struct kap_str lines, const 
     kap_log(KAP_LOG_ERROR, "influxdb", "InfluxDB refused points: they are set aside", kap_kv_s("cluster", q->cluster),
             kap_kv_n("database", kap_sym_str(q->db)), kap_kv_n("retention_policy", kap_sym_str(q->rp)),
             kap_kv_i("points", range->points), kap_kv_n("err", kap_str_trim(why)));
-    for (kap_spool_figures(q->aside, &f); f.bytes > ASIDE_BYTES; kap_spool_figures(q->aside, &f))
+    for (kap_spool_stats(q->aside, &f); f.bytes > ASIDE_BYTES; kap_spool_stats(q->aside, &f))
         kap_spool_done(q->aside, kap_spool_second(q->aside));
     return true;
 }
 
 int64_t kap_write_queue_forget(struct kap_write_queue *q)
 {
-    struct kap_spool_figures f = { 0 };
+    struct kap_spool_stats f = { 0 };
     if (q->aside) {
-        kap_spool_figures(q->aside, &f);
+        kap_spool_stats(q->aside, &f);
         kap_spool_done(q->aside, kap_spool_tail(q->aside));
     }
     return f.points;

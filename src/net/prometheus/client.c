@@ -1,7 +1,7 @@
 /* Requests to /api/v1/query and /api/v1/query_range over libcurl. */
 #include "net/prometheus/client.h"
 
-#include "base/blocked.h"
+#include "base/blocked_addresses.h"
 #include "base/http.h"
 #include "base/lock.h"
 #include "base/mem.h"

@@ -55,7 +55,7 @@ enum kap_rpc_channel {
     KAP_RPC_CATALOG, /* message CatalogMessage */
     /* (3 belongs to version 1) what the daemon asks other members: status, states of tasks; opaque here */
     KAP_RPC_DAEMON = 4,
-    KAP_RPC_DELIVERY, /* see protocol/delivery/delivery.h; opaque here */
+    KAP_RPC_DELIVERY, /* see protocol/replicated_log/replog.h; opaque here */
     KAP_RPC_CHANNELS,
 };
 

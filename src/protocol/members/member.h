@@ -32,7 +32,7 @@
 #define KAP_PROTOCOL_MEMBERS_MEMBER_H
 
 #include "protocol/catalog/catalog.h"
-#include "protocol/members/consent.h"
+#include "protocol/members/join_token.h"
 #include "net/rpc/rpc.h"
 #include "base/members.h"
 
@@ -121,7 +121,7 @@ void kap_members_order(const struct kap_members *m, size_t ret[KAP_MEMBERS_MAX])
 /* `token` comes back in io.finished, also for errors found at once. `fingerprint`: that the key of the member
  * must have; empty: the first key that answers is trusted. */
 void kap_members_add(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint, uint64_t token);
-/* The same for a member whose admin has to consent: with a join token of it (protocol/members/consent.h). */
+/* The same for a member whose admin has to consent: with a join token of it (protocol/members/join_token.h). */
 void kap_members_add_with_token(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint,
                                 struct kap_str join_token, uint64_t token);
 void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token);

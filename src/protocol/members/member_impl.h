@@ -1,5 +1,5 @@
 /* The parts of struct kap_members, for the files that implement it: member.c (the list, accepted peers),
- * member_call.c (adding and removing: calls, requests, answers), member_reach.c (addresses) and member_join.c
+ * member_call.c (adding and removing: calls, requests, answers), member_addresses.c (addresses) and member_join.c
  * (joining by configuration). */
 #ifndef KAP_PROTOCOL_MEMBERS_MEMBER_IMPL_H
 #define KAP_PROTOCOL_MEMBERS_MEMBER_IMPL_H
@@ -152,7 +152,7 @@ void members_join_requested(struct kap_members *m, const Kap__Rpc__MemberCall *c
                             struct kap_str key, uint64_t call_id);
 void members_join_finished(struct kap_members *m, uint64_t token, enum kap_status status, const struct kap_error *err);
 
-/* --- member_reach.c --- */
+/* --- member_addresses.c --- */
 
 bool members_is_local(struct kap_str host); /* a name that means another machine on each machine */
 /* Is this the RPC address of a member, as far as one can see? */

@@ -1,5 +1,5 @@
 /* The parts of struct join, for the files that implement joining by configuration: member_join.c (the rules, and asking to
- * be added), member_places.c (who answers at the addresses) and member_joiners.c (adding those that ask). */
+ * be added), member_seeds.c (who answers at the addresses) and member_joiners.c (adding those that ask). */
 #ifndef KAP_PROTOCOL_MEMBERS_MEMBER_JOIN_IMPL_H
 #define KAP_PROTOCOL_MEMBERS_MEMBER_JOIN_IMPL_H
 
@@ -36,7 +36,7 @@ struct joiner {
 struct join {
     struct place *places;
     size_t n;
-    char secret[KAP_JOIN_SECRET_LEN + 1]; /* a token, see consent.h; "": there is none */
+    char secret[KAP_JOIN_SECRET_LEN + 1]; /* a token, see join_token.h; "": there is none */
     bool has_ca;
     int64_t now_ns, started_ns, round_at_ns;
     size_t open; /* addresses that have not answered in this round */
@@ -53,7 +53,7 @@ struct join {
     struct joiner *joiners;
 };
 
-/* --- member_places.c --- */
+/* --- member_seeds.c --- */
 
 struct kap_outline_form join_outline_form(const struct kap_members *m);
 bool join_names_others(const struct kap_members *m);

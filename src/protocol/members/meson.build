@@ -1,12 +1,12 @@
 sources += files(
-    'consent.c',
+    'join_token.c',
     'keyring.c',
     'member.c',
+    'member_addresses.c',
     'member_call.c',
     'member_join.c',
     'member_joiners.c',
-    'member_places.c',
-    'member_reach.c',
+    'member_seeds.c',
     'placement.c',
     'rendezvous.c',
 )

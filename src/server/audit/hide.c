@@ -1,7 +1,7 @@
 #include "server/audit/hide.h"
 
 #include "alerts/handlers/handlers.h"
-#include "alerts/notify/sent.h"
+#include "alerts/notify/sent_content.h"
 #include "base/url.h"
 #include "oncall/calendar_source.h"
 #include "base/json_member.h"

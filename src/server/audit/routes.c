@@ -1,7 +1,7 @@
 /* /audit: who changed what. Each member has its own records and those that it got from the others. */
 #include "server/audit/audit.h"
 
-#include "api/v1/gather.h"
+#include "api/v1/merged_list.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -46,8 +46,8 @@ static void list_records(void *ctx, struct kap_request *rq)
     static const char *const same[] = { "host", "kind", "id", "change", NULL };
     const struct kap_api *api = ctx;
     int64_t from_ns = kap_clock_wall(api->clock) - USUAL_NS;
-    struct kap_gather g = { .list = "changes", .time = "time", .same = same };
-    if (!kap_gather_page(rq, (struct kap_page_limits){ USUAL_ROWS, MOST_ROWS, MOST_ROWS }, &g) ||
+    struct kap_merged_list g = { .list = "changes", .time = "time", .same = same };
+    if (!kap_merged_list_page(rq, (struct kap_page_limits){ USUAL_ROWS, MOST_ROWS, MOST_ROWS }, &g) ||
         !kap_query_time(rq, "from", &from_ns))
         return;
     struct listing l = { .user = kap_request_query(rq, "user"),
@@ -59,7 +59,7 @@ static void list_records(void *ctx, struct kap_request *rq)
     if (journal)
         kap_journal_read_newest(&journal, 1, from_ns, take, &l);
     json_t *answer = json_pack("{s:o, s:I}", "changes", l.list, "total", (json_int_t)l.n);
-    kap_gather(api, rq, &g, answer);
+    kap_merged_list(api, rq, &g, answer);
     kap_reply_tree(rq, answer);
     json_decref(answer);
 }

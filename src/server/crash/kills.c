@@ -124,7 +124,7 @@ struct search {
 static void find_starting(void *search, const struct kap_task_input *task)
 {
     struct search *s = search;
-    s->is_found = s->is_found || task->presence == KAP_TASK_SEEKING || kap_tasks_here(s->tasks, task->id).starts;
+    s->is_found = s->is_found || task->presence == KAP_TASK_AWAITING_STATE || kap_tasks_here(s->tasks, task->id).starts;
 }
 
 static bool is_restoring(const struct kap_kills *k)

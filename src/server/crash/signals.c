@@ -226,7 +226,7 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
         raise(number);
 }
 
-void kap_crash_hung(const struct kap_watched *hung)
+void kap_crash_hung(const struct kap_watched_thread *hung)
 {
     alarm(2 * REPORT_S);
     log_all_stacks();

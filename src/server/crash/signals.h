@@ -15,6 +15,6 @@ void kap_crash_record_in(const char *path, const char *server_id, struct kap_str
 void kap_crash_on_record(bool (*fn)(void *ctx), void *ctx);
 
 /* Logs the stacks of all threads, and ends the process as a crash of the thread that hangs. Any other thread. */
-_Noreturn void kap_crash_hung(const struct kap_watched *hung);
+_Noreturn void kap_crash_hung(const struct kap_watched_thread *hung);
 
 #endif

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "server/crash/signals.h"
-#include "server/notify.h"
+#include "server/systemd_notify.h"
 
 enum {
     LOOP_FATAL_S = 30,
@@ -17,7 +17,7 @@ enum {
 };
 
 struct kap_watchdog {
-    struct kap_watched main_thread;
+    struct kap_watched_thread main_thread;
     bool watches_main_thread;
     uv_timer_t turn;
     pthread_t thread;
@@ -38,7 +38,7 @@ static void log_change(const char *before, const char *now)
 
 static void check(void)
 {
-    struct kap_watched hung;
+    struct kap_watched_thread hung;
     const char *before = kap_hanging_thread();
     if (kap_watched_tick(&hung))
         kap_crash_hung(&hung);
@@ -99,7 +99,7 @@ enum kap_status kap_watchdog_new(struct kap_watchdog **ret, struct kap_error *er
         destroy(w);
         return kap_fail(err, KAP_ELIMIT, "cannot start the thread of the watchdog");
     }
-    w->main_thread = (struct kap_watched){ .name = "the start of the server", .fatal_s = START_FATAL_S };
+    w->main_thread = (struct kap_watched_thread){ .name = "the start of the server", .fatal_s = START_FATAL_S };
     w->watches_main_thread = true;
     kap_watched_begin(&w->main_thread);
     *ret = w;
@@ -114,7 +114,7 @@ static void on_turn(uv_timer_t *timer)
 void kap_watchdog_run_loop(struct kap_watchdog *w, struct kap_loop *loop)
 {
     kap_watched_end(&w->main_thread);
-    w->main_thread = (struct kap_watched){ .name = "the control loop", .fatal_s = LOOP_FATAL_S };
+    w->main_thread = (struct kap_watched_thread){ .name = "the control loop", .fatal_s = LOOP_FATAL_S };
     kap_watched_begin(&w->main_thread);
     uv_timer_init(kap_loop_uv(loop), &w->turn);
     uv_timer_start(&w->turn, on_turn, TURN_MS, TURN_MS);

@@ -1,7 +1,7 @@
 sources += files(
     'bolt.c',
     'gob.c',
+    'import.c',
     'old_records.c',
     'shadow.c',
-    'takeover.c',
 )

@@ -1,7 +1,7 @@
 #include "server/monitor/heartbeat.h"
 
 #include "alerts/state/table.h"
-#include "api/v1/ask.h"
+#include "api/v1/fan_out.h"
 #include "base/activity.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -23,7 +23,7 @@
 struct kap_heartbeat {
     const struct kap_api *api;
     const struct kap_config_heartbeat *config;
-    struct kap_once_service *once;
+    struct kap_shared_calls *once;
     const char **headers; /* "Name: value", NULL at the end */
     int64_t moved_ns;     /* when the tasks here had last processed something; monotonic */
     struct kap_heartbeat_data *data;
@@ -85,7 +85,7 @@ static void note_theirs(void *ctx, const json_t *answer)
 static void ask_others(const struct stuck *all, const char *path, void (*fn)(void *ctx, const json_t *answer),
                        void *ctx)
 {
-    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(all->h->api, NULL, kap_str(path), KAP_STR(""));
+    KAP_AUTO_RESPONSES struct kap_member_responses others = kap_fan_out(all->h->api, NULL, kap_str(path), KAP_STR(""));
     for (size_t i = 0; i < others.n; i++)
         fn(ctx, others.v[i].json);
 }
@@ -197,7 +197,7 @@ static bool call(struct kap_heartbeat *h)
 }
 
 /* Handlers that refuse alerts are found by their dead letters. An alert that matches no handler is no failure of the server. */
-static void note_unreached(void *ctx, const struct kap_unreached *u)
+static void note_unreached(void *ctx, const struct kap_unreached_alerts *u)
 {
     struct stuck *all = ctx;
     if (u->why != KAP_UNREACHED_REFUSED && u->why != KAP_UNREACHED_UNMATCHED && all->why.n == 0)
@@ -205,7 +205,7 @@ static void note_unreached(void *ctx, const struct kap_unreached *u)
 }
 
 /* False: another member tries. */
-static bool beat(void *ctx, struct kap_once_result *ret)
+static bool beat(void *ctx, struct kap_shared_call_result *ret)
 {
     struct kap_heartbeat *h = ctx;
     struct stuck all = { .h = h };
@@ -228,13 +228,13 @@ static bool beat(void *ctx, struct kap_once_result *ret)
 static void look(struct kap_heartbeat *h, int64_t slot)
 {
     KAP_AUTO_FREE char *name = kap_asprintf("%lld", (long long)slot);
-    const struct kap_once_work work = { .task = KAP_STR("heartbeat"),
-                                        .name = kap_str(name),
-                                        .most_ns = CALL_NS,
-                                        .cancel = &h->cancel,
-                                        .run = beat,
-                                        .ctx = h };
-    struct kap_once_result result = { 0 };
+    const struct kap_shared_call_spec work = { .task = KAP_STR("heartbeat"),
+                                               .name = kap_str(name),
+                                               .most_ns = CALL_NS,
+                                               .cancel = &h->cancel,
+                                               .run = beat,
+                                               .ctx = h };
+    struct kap_shared_call_result result = { 0 };
     if (kap_hanging_thread()) {
         h->withheld++;
         report(h, "this member takes no part in the heartbeat", "one of its threads makes no progress");
@@ -245,7 +245,7 @@ static void look(struct kap_heartbeat *h, int64_t slot)
         report(h, "this member takes no part in the heartbeat", "its tasks process no data");
         return;
     }
-    if (kap_once_run_work(h->once, &work, &result) == KAP_ONCE_KNOWN) {
+    if (kap_shared_call_run(h->once, &work, &result) == KAP_SHARED_CALL_KNOWN) {
         h->was_quiet = false;
         kap_buf_done(&result.data);
     }
@@ -272,7 +272,7 @@ static const char **header_lines(const struct kap_config_pairs *pairs)
     return lines;
 }
 
-enum kap_status kap_heartbeat_new(const struct kap_api *api, struct kap_once_service *once, struct kap_heartbeat **ret,
+enum kap_status kap_heartbeat_new(const struct kap_api *api, struct kap_shared_calls *once, struct kap_heartbeat **ret,
                                   struct kap_error *err)
 {
     const struct kap_config_heartbeat *config = kap_config_section(api->config, "heartbeat");

@@ -99,7 +99,7 @@ static bool is_internal(const struct kap_task_input *in)
     return in->ndbrps > 0;
 }
 
-static void nothing(struct kap_shard *s, void *ctx)
+static void nothing(struct kap_instance *s, void *ctx)
 {
 }
 

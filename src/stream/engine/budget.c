@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/memory_size.h"
 #include "base/problems.h"
-#include "stream/engine/notices.h"
+#include "stream/engine/control_entries.h"
 #include "stream/runtime/silent_groups.h"
 
 #define REPORT_NS (5 * KAP_S)
@@ -42,7 +42,7 @@ void kap_budget_measure_process(struct kap_engine *e)
                           e->resident_bytes >> 20, e->limits.process_bytes >> 20);
 }
 
-static enum pressure get_own_pressure(const struct kap_shard *s)
+static enum pressure get_own_pressure(const struct kap_instance *s)
 {
     const int64_t excess = s->budget_bytes ? kap_counter_get(&s->bytes) - s->budget_bytes : -1;
     return excess < 0 ? NONE : excess < s->budget_bytes / 4 ? SHORT : EXHAUSTED;
@@ -52,7 +52,7 @@ static enum pressure get_own_pressure(const struct kap_shard *s)
 static enum pressure find_shared_pressure(struct kap_task *t)
 {
     const enum pressure pressure = get_process_pressure(t->worker->engine);
-    const size_t groups = kap_groups_count(t->shard->groups);
+    const size_t groups = kap_groups_count(t->instance->groups);
     if (pressure == NONE)
         t->budget.most_groups = 0;
     else if (!t->budget.most_groups)
@@ -74,12 +74,12 @@ static void report_refusal(struct kap_task *t, const struct kap_group *g, const 
     const int64_t mono_ns = kap_clock_mono(t->worker->engine->clock);
     const bool is_due = mono_ns >= b->report_at_ns;
     if (is_due)
-        b->sampled_tag = kap_groups_find_varying_tag(t->shard->groups, g);
+        b->sampled_tag = kap_groups_find_varying_tag(t->instance->groups, g);
     vote_for_tag(b);
     b->sweeps_left = KAP_SWEEP_STEPS + 1;
     if (!is_due)
         return;
-    const size_t groups = kap_groups_count(t->shard->groups) - 1;
+    const size_t groups = kap_groups_count(t->instance->groups) - 1;
     b->report_at_ns = mono_ns + KAP_MIN(REPORT_NS + (int64_t)groups * REPORT_NS_A_GROUP, KAP_MINUTE);
     kap_problem_raise(KAP_PROBLEM_GROUPS_REFUSED, t->id,
                       "task %.*s watches its %zu groups and refuses new ones, as %s: %s%s has new values",
@@ -99,12 +99,12 @@ bool kap_budget_admit_group(void *task, const struct kap_group *g)
     kap_buf_add(&run, t->id);
     kap_buf_addc(&run, ' ');
     kap_buf_add(&run, t->run);
-    const struct kap_notice full = { KAP_NOTICE_TASK_FULL, kap_buf_str(&run) };
-    const enum pressure own = get_own_pressure(t->shard), shared = find_shared_pressure(t);
+    const struct kap_control_entry full = { KAP_CONTROL_ENTRY_TASK_FULL, kap_buf_str(&run) };
+    const enum pressure own = get_own_pressure(t->instance), shared = find_shared_pressure(t);
     if (own != NONE || shared != NONE)
-        (void)kap_engine_publish_notice(e, full);
+        (void)kap_engine_publish_control_entry(e, full);
     const int64_t now_ns = kap_pinned_time() ? kap_pinned_time() : kap_engine_now(e);
-    const int64_t full_ns = kap_engine_find_notice(e, full, now_ns);
+    const int64_t full_ns = kap_engine_find_control_entry(e, full, now_ns);
     if (own != EXHAUSTED && shared != EXHAUSTED && (!full_ns || full_ns < now_ns))
         return true;
     report_refusal(t, g, own != NONE ? "it has reached [task] memory-budget" : "a server is short of memory for it");
@@ -117,7 +117,7 @@ static int64_t find_longest_period(const struct kap_graph *g)
     int64_t longest_ns = 0;
     for (size_t i = 0; i < g->n; i++) {
         const struct kap_node_run *run = g->nodes[i]->type->run;
-        struct kap_node_reach reach = { 0 };
+        struct kap_node_lookback reach = { 0 };
         if (!run->interval_ns)
             continue;
         if (run->reach)
@@ -137,8 +137,8 @@ void kap_budget_sweep_groups(struct kap_task *t)
         b->most_groups = 0;
     if (!b->sweeps_left || mono_ns < b->sweep_at_ns)
         return;
-    b->sweep_at_ns = mono_ns + find_longest_period(t->shard->graph) / KAP_SWEEP_STEPS;
+    b->sweep_at_ns = mono_ns + find_longest_period(t->instance->graph) / KAP_SWEEP_STEPS;
     if (--b->sweeps_left == 0)
         b->votes = 0;
-    kap_shard_sweep_groups(t->shard, b->tag);
+    kap_instance_sweep_groups(t->instance, b->tag);
 }

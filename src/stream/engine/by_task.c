@@ -35,8 +35,8 @@ static void put_aside(struct kap_by_task *q)
 
 static void work_off(struct kap_worker *w, struct kap_task *t, const struct kap_rows_entry *v, uint32_t n)
 {
-    if (t->shard && !kap_shard_has_failed(t->shard)) /* it leaves when all is worked off */
-        kap_shard_rows(t->shard, w->batch, v, n);
+    if (t->instance && !kap_shard_has_failed(t->instance)) /* it leaves when all is worked off */
+        kap_instance_rows(t->instance, w->batch, v, n);
 }
 
 static void work_off_waiting(struct kap_worker *w, struct kap_task *t)
@@ -56,12 +56,12 @@ static void work_off_waiting(struct kap_worker *w, struct kap_task *t)
  * one works. */
 static inline void fetch_task(const struct kap_task *t)
 {
-    __builtin_prefetch(t->shard);
-    __builtin_prefetch(&t->shard->trace);
-    __builtin_prefetch(&t->shard->nodes);
+    __builtin_prefetch(t->instance);
+    __builtin_prefetch(&t->instance->trace);
+    __builtin_prefetch(&t->instance->nodes);
     if (!t->next_by_task)
         return;
-    __builtin_prefetch(&t->next_by_task->shard);
+    __builtin_prefetch(&t->next_by_task->instance);
     __builtin_prefetch(&t->next_by_task->next_by_task);
 }
 
@@ -72,12 +72,12 @@ void kap_by_task_run(struct kap_worker *w)
     put_aside(q);
     for (struct kap_task *t = q->tasks, *next; t; t = next) {
         next = t->next_by_task;
-        if (next && next->shard)
+        if (next && next->instance)
             fetch_task(next);
         t->has_points = false;
         if (t->npoints)
             work_off_waiting(w, t);
-        if (t->shard && kap_shard_has_failed(t->shard)) {
+        if (t->instance && kap_shard_has_failed(t->instance)) {
             t->next_by_task = failed;
             failed = t;
         }
@@ -117,7 +117,7 @@ void kap_by_task_full(struct kap_worker *w)
         work_off(w, t, q->latest, q->nlatest);
         q->nlatest = 0;
     }
-    if (kap_shard_has_failed(t->shard))
+    if (kap_shard_has_failed(t->instance))
         kap_by_task_run(w);
 }
 

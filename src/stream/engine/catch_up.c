@@ -41,7 +41,7 @@ struct kap_feeder { /* the share of one worker in a pass */
     void (*step)(struct kap_feeder *f);
     struct pass *pass;
     struct kap_worker *worker;
-    struct kap_behind *tasks;
+    struct kap_lagging_task *tasks;
     struct kap_index *index; /* of their keys */
     struct place place;
     uint64_t points; /* that it has looked at */
@@ -75,7 +75,7 @@ static void advance_place(struct place *p, int64_t position_ns)
 static void add_tasks(struct kap_feeder *f)
 {
     f->index = kap_index_new();
-    for (struct kap_behind *b = f->tasks; b; b = b->next) {
+    for (struct kap_lagging_task *b = f->tasks; b; b = b->next) {
         struct kap_task *t = b->task;
         b->keys = KAP_ARRAY(struct kap_branch, t->nbranches + 1);
         for (size_t i = 0; i < t->nbranches; i++) {
@@ -85,8 +85,8 @@ static void add_tasks(struct kap_feeder *f)
             kap_index_add(f->index, &b->keys[i]);
         }
         t->behind = b;
-        if (t->shard)
-            kap_behind_begin(b);
+        if (t->instance)
+            kap_lagging_task_begin(b);
     }
 }
 
@@ -107,9 +107,9 @@ static void feed_entry(struct kap_feeder *f, const struct kap_past_entry *entry)
         advance_place(&f->place, entry->at.position_ns);
         f->points++;
         for (size_t k = 0, n = kap_index_candidates(f->index, p->series, &keys); k < n; k++) {
-            struct kap_behind *b = keys[k]->task->behind;
+            struct kap_lagging_task *b = keys[k]->task->behind;
             if (b->last_point != f->points)
-                kap_behind_feed_point(b, entry, i, is_overtaken(f, p->series_id));
+                kap_lagging_task_feed_point(b, entry, i, is_overtaken(f, p->series_id));
             b->last_point = f->points;
         }
     }
@@ -119,11 +119,11 @@ static void feed_entry(struct kap_feeder *f, const struct kap_past_entry *entry)
 static void feed_chunk(struct kap_feeder *f)
 {
     const struct chunk *c = f->pass->fed;
-    for (struct kap_behind *b = f->tasks; b && (c->gap_ns || c->lost_ns); b = b->next) {
+    for (struct kap_lagging_task *b = f->tasks; b && (c->gap_ns || c->lost_ns); b = b->next) {
         if (b->is_replaying && c->gap_ns >= b->replay_after_ns && c->gap_ns <= b->replay_until_ns)
-            kap_behind_report_gap(b, "the input log has left them out, or is damaged");
+            kap_lagging_task_report_gap(b, "the input log has left them out, or is damaged");
         if (c->lost_ns > (b->is_replaying ? b->replay_after_ns : b->live_after_ns))
-            kap_behind_report_gap(
+            kap_lagging_task_report_gap(
                 b, "more arrived during its start than the input log could keep. Check [input] size and the disk");
     }
     for (size_t i = 0; i < c->n; i++)
@@ -171,15 +171,15 @@ static void admit_tasks(struct kap_feeder *f)
     struct kap_worker *w = f->worker;
     feed_retained(f);
     kap_index_free(f->index);
-    for (struct kap_behind *b = f->tasks; b; b = b->next) {
+    for (struct kap_lagging_task *b = f->tasks; b; b = b->next) {
         struct kap_task *t = b->task;
-        kap_behind_fire_timers(b, b->sink.done ? 0 : w->at.clock_ns);
+        kap_lagging_task_fire_timers(b, b->sink.done ? 0 : w->at.clock_ns);
         t->behind = NULL;
         if (b->sink.done)
             kap_worker_remove_task(w, t);
-        if (b->sink.done || !t->shard)
+        if (b->sink.done || !t->instance)
             continue;
-        t->shard->overlaps = false;
+        t->instance->overlaps = false;
         t->started_ns = f->pass->position_ns;
         kap_worker_admit_task(w, t);
         if (b->held.read)
@@ -260,7 +260,7 @@ static bool read_chunk(struct pass *p, int64_t until_ns, struct chunk *c)
         c->points += entry->points.n;
         bytes += kap_line_batch_used(&entry->points);
     }
-    const int64_t lost_ns = kap_held_lost_position(p->engine);
+    const int64_t lost_ns = kap_buffered_input_lost_position(p->engine);
     c->lost_ns = lost_ns > p->position_ns ? lost_ns : 0;
     p->position_ns = has_more ? c->v[c->n - 1].at.position_ns : until_ns;
     return has_more;
@@ -269,8 +269,8 @@ static bool read_chunk(struct pass *p, int64_t until_ns, struct chunk *c)
 static bool has_held_input(const struct pass *p)
 {
     for (unsigned i = 0; i < p->engine->nworkers; i++)
-        for (const struct kap_behind *b = p->feeders[i].tasks; b; b = b->next)
-            if (kap_hold_has_input(b->held.hold))
+        for (const struct kap_lagging_task *b = p->feeders[i].tasks; b; b = b->next)
+            if (kap_input_buffer_has_input(b->held.hold))
                 return true;
     return false;
 }
@@ -316,7 +316,7 @@ static void feed_tasks(struct pass *p)
     await_step(p);
 }
 
-static void add_to_pass(struct pass *p, struct kap_behind *b)
+static void add_to_pass(struct pass *p, struct kap_lagging_task *b)
 {
     struct kap_feeder *f = &p->feeders[b->task->worker->number];
     f->pass = p;
@@ -332,9 +332,9 @@ static void add_to_pass(struct pass *p, struct kap_behind *b)
 }
 
 /* Other threads may stop and free the task afterwards. */
-static void release_task(struct kap_engine *e, struct kap_behind *b)
+static void release_task(struct kap_engine *e, struct kap_lagging_task *b)
 {
-    kap_hold_free(b->held.hold);
+    kap_input_buffer_free(b->held.hold);
     kap_recovery_unref(b->held.recovery);
     kap_point_set_unref(b->held.read);
     if (b->sink.done) {
@@ -349,14 +349,14 @@ static void release_task(struct kap_engine *e, struct kap_behind *b)
     kap_free(b);
 }
 
-static void run_pass(struct kap_engine *e, struct kap_behind *tasks)
+static void run_pass(struct kap_engine *e, struct kap_lagging_task *tasks)
 {
     KAP_AUTO_FREE struct pass *p = KAP_NEW(struct pass);
     p->engine = e;
     p->measurements = kap_map_new();
     p->position_ns = INT64_MAX;
     sem_init(&p->stepped, 0, 0);
-    for (struct kap_behind *b = tasks, *next; b; b = next) {
+    for (struct kap_lagging_task *b = tasks, *next; b; b = next) {
         next = b->next;
         add_to_pass(p, b);
     }
@@ -366,7 +366,7 @@ static void run_pass(struct kap_engine *e, struct kap_behind *tasks)
             kap_line_batch_done(&p->chunks[i].v[k].points);
     kap_past_input_close(p->input);
     for (unsigned i = 0; i < e->nworkers; i++) {
-        for (struct kap_behind *b = p->feeders[i].tasks, *next; b; b = next) {
+        for (struct kap_lagging_task *b = p->feeders[i].tasks, *next; b; b = next) {
             next = b->next;
             release_task(e, b);
         }
@@ -384,7 +384,7 @@ static void run_passes(void *queue)
     struct kap_engine *e = q->engine;
     kap_lock(&e->tasks_lock);
     while (q->waiting) {
-        struct kap_behind *tasks = KAP_STEAL(q->waiting);
+        struct kap_lagging_task *tasks = KAP_STEAL(q->waiting);
         kap_unlock(&e->tasks_lock);
         run_pass(e, tasks);
         kap_lock(&e->tasks_lock);
@@ -394,7 +394,7 @@ static void run_passes(void *queue)
     kap_unlock(&e->tasks_lock);
 }
 
-static enum kap_catch_up_kind choose_queue(const struct kap_behind *b)
+static enum kap_catch_up_kind choose_queue(const struct kap_lagging_task *b)
 {
     if (b->replay_after_ns >= b->replay_until_ns)
         return KAP_CATCH_UP_HELD;
@@ -402,18 +402,18 @@ static enum kap_catch_up_kind choose_queue(const struct kap_behind *b)
                                                                                 : KAP_CATCH_UP_LONG;
 }
 
-void kap_catch_up_begin(struct kap_task *t, const struct kap_held *held, const struct kap_recovery_sink *sink)
+void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *held, const struct kap_recovery_sink *sink)
 {
     struct kap_engine *e = t->worker->engine;
-    struct kap_behind *b = KAP_NEW(struct kap_behind);
-    *b = (struct kap_behind){ .task = t, .held = *held, .started_ns = kap_engine_now(e) };
-    b->held.hold = kap_hold_for_task(e, t, held->hold ? held->hold->position_ns : KAP_HOLD_NOW);
+    struct kap_lagging_task *b = KAP_NEW(struct kap_lagging_task);
+    *b = (struct kap_lagging_task){ .task = t, .held = *held, .started_ns = kap_engine_now(e) };
+    b->held.hold = kap_input_buffer_for_task(e, t, held->hold ? held->hold->position_ns : KAP_INPUT_BUFFER_NOW);
     b->held.recovery = kap_recovery_ref(held->recovery);
     b->held.read = held->read ? kap_point_set_ref(held->read) : NULL;
     b->live_after_ns = sink ? INT64_MAX : KAP_MAX(b->held.hold->position_ns, held->after_ns);
     if (sink)
         b->sink = *sink;
-    kap_behind_plan_replay(b);
+    kap_lagging_task_plan_replay(b);
     struct kap_catch_up_queue *q = &e->catch_up[choose_queue(b)];
     kap_lock(&e->tasks_lock);
     const bool is_idle = !q->engine;
@@ -426,7 +426,7 @@ void kap_catch_up_begin(struct kap_task *t, const struct kap_held *held, const s
         t->opening = false;
     }
     t->is_behind = true;
-    t->is_reloaded = kap_hold_is_of_reload(held->hold);
+    t->is_reloaded = kap_input_buffer_is_of_reload(held->hold);
     pthread_cond_broadcast(&e->tasks_changed);
     kap_unlock(&e->tasks_lock);
     if (is_idle && !kap_run_in_background("catch-up", run_passes, q))

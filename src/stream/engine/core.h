@@ -9,10 +9,10 @@
 #include "base/data/line.h"
 #include "base/lock.h"
 #include "stream/engine/engine.h"
-#include "stream/engine/ordered.h"
+#include "stream/engine/ordered_input.h"
 #include "stream/engine/recovery.h"
 #include "stream/runtime/rows.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 #include <semaphore.h>
 
@@ -79,7 +79,7 @@ struct kap_input {
 /* What a from() node wants, as a line in the index. Outlives its task as long as routes mention it. */
 struct kap_branch {
     struct kap_node *node; /* NULL: a tap */
-    struct kap_shard *shard;
+    struct kap_instance *instance;
     bool dead;
     uint32_t refs; /* of routes, and one of the index while it is alive */
     struct kap_task *task;
@@ -106,13 +106,13 @@ struct kap_task_budget {               /* budget.c; the worker's own */
 struct kap_task { /* a running task, or a tap */
     struct kap_str id;
     struct kap_str run;
-    enum kap_task_state state;   /* under tasks_lock */
-    bool opening;                /* as well */
-    bool is_added;               /* its worker passes it live input; the worker's own, as is the next */
-    struct kap_behind *behind;   /* while a pass feeds it: see catch_up.c */
-    bool is_behind, is_reloaded; /* under tasks_lock. A task that is behind is neither stopped nor freed */
-    struct kap_shard *shard;     /* NULL: failed, or a tap */
-    char *error;                 /* once it failed */
+    enum kap_task_state state;       /* under tasks_lock */
+    bool opening;                    /* as well */
+    bool is_added;                   /* its worker passes it live input; the worker's own, as is the next */
+    struct kap_lagging_task *behind; /* while a pass feeds it: see catch_up.c */
+    bool is_behind, is_reloaded;     /* under tasks_lock. A task that is behind is neither stopped nor freed */
+    struct kap_instance *instance;   /* NULL: failed, or a tap */
+    char *error;                     /* once it failed */
     struct kap_worker *worker;
     uint64_t seq; /* order of starts */
     struct kap_ingress_db **ingress_dbs;
@@ -127,12 +127,12 @@ struct kap_task { /* a running task, or a tap */
     size_t timer_place;             /* in the worker's heap, SIZE_MAX: not in it */
     int64_t wall_ahead_ns;          /* of the monotonic clock, when its nodes were opened */
     int64_t started_ns, stopped_ns; /* positions in the input log: see stream/engine/recovery.h */
-    struct kap_point_set *read;     /* see already_read.c; NULL: nothing of it may still arrive */
+    struct kap_point_set *read;     /* see backfill_overlap.c; NULL: nothing of it may still arrive */
     struct kap_task *next_read;
     bool is_counted; /* a stats node watches its root */
     int64_t entered; /* then: the points of its databases that its worker has had */
     struct kap_task *next_counted;
-    struct kap_hold *hold_after; /* see kap_engine_hold_after(); NULL: there is none */
+    struct kap_input_buffer *hold_after; /* see kap_engine_buffer_input_after(); NULL: there is none */
     /* While a batch is worked off: see by_task.c. */
     struct kap_task *next_by_task;
     uint32_t first_point, last_point, npoints;
@@ -153,13 +153,13 @@ struct kap_target {
 /* The tasks that read the points of a series, by the ID of the series. There may be millions of them, and most have
  * one target. A target has room for the data of the route: the number of targets, and the version of the index with
  * which they were determined. A route of another version is stale. */
-struct kap_route {
+struct kap_series_route {
     union {
         struct kap_target one;
         struct kap_target *many; /* where its branch would be */
     };
 };
-static inline const struct kap_target *kap_route_targets(const struct kap_route *r)
+static inline const struct kap_target *kap_route_targets(const struct kap_series_route *r)
 {
     return r->one.n == 1 ? &r->one : r->many;
 }
@@ -198,7 +198,7 @@ struct kap_worker {
     int64_t swept_ns;    /* the same for kap_budget_sweep_groups() */
     uint32_t new_groups; /* that its tasks have asked for */
     uint32_t version;
-    struct kap_route *routes;
+    struct kap_series_route *routes;
     uint32_t nroutes;
     struct kap_heap timers;             /* tasks by their next timer */
     int64_t wall_ahead_ns;              /* of the monotonic clock, when the worker has last looked */
@@ -223,8 +223,8 @@ struct kap_waiter {
     struct kap_waiter *next;
 };
 
-struct kap_holds { /* held_input.c; changes under the order lock */
-    struct kap_hold *list;
+struct kap_input_buffers { /* input_buffer.c; changes under the order lock */
+    struct kap_input_buffer *list;
     struct kap_map *measurements; /* of all holds */
     unsigned brakes;              /* holds that do */
     struct kap_kept_entry *kept;  /* by position, from `first` on */
@@ -237,7 +237,7 @@ struct kap_holds { /* held_input.c; changes under the order lock */
 enum kap_catch_up_kind { KAP_CATCH_UP_HELD, KAP_CATCH_UP_RECENT, KAP_CATCH_UP_LONG, KAP_CATCH_UP_KINDS };
 struct kap_catch_up_queue {    /* catch_up.c; under tasks_lock */
     struct kap_engine *engine; /* NULL: no job runs its passes */
-    struct kap_behind *waiting;
+    struct kap_lagging_task *waiting;
 };
 
 struct kap_engine {
@@ -245,7 +245,7 @@ struct kap_engine {
     const struct kap_services *services;
     struct kap_engine_limits limits;
     struct kap_series_cache *cache;
-    struct kap_notices *notices;
+    struct kap_control_entries *notices;
     _Atomic size_t resident_bytes; /* of the process, when it was last measured */
 
     kap_mutex ingress_dbs_lock;
@@ -277,8 +277,8 @@ struct kap_engine {
     kap_mutex order_lock;      /* input reaches all workers in the same order */
     struct kap_engine_log log; /* zeroed: there is none */
     int64_t logged_ns;         /* later entries of the log have later times */
-    struct kap_holds holds;
-    /* ordered.c */
+    struct kap_input_buffers holds;
+    /* ordered_input.c */
     _Atomic bool is_ordered;
     _Atomic int64_t ahead_ns;   /* see struct kap_entry_time */
     int64_t applied_ns;         /* the time of the latest entry */
@@ -336,7 +336,7 @@ static inline void kap_entry_set(struct kap_rows_entry *x, const struct kap_targ
 }
 void kap_by_task_run(struct kap_worker *w); /* works off all that wait */
 
-/* already_read.c: all on the worker */
+/* backfill_overlap.c: all on the worker */
 void kap_already_read_begin(struct kap_worker *w, struct kap_task *t, struct kap_point_set *read);
 void kap_already_read_end(struct kap_worker *w, struct kap_task *t);
 /* Before each input: forgets what does not arrive any more. */
@@ -344,10 +344,10 @@ void kap_already_read_expire(struct kap_worker *w, int64_t now_ns);
 /* Whether the state of the branch's task has the i-th point of the worker's batch from InfluxDB. */
 bool kap_already_read(const struct kap_worker *w, const struct kap_branch *b, size_t i);
 
-/* aging.c: on the worker, between two messages. Returns the time until the next call. */
+/* group_aging.c: on the worker, between two messages. Returns the time until the next call. */
 int64_t kap_worker_age_groups(struct kap_worker *w);
 
-/* notices.c */
+/* control_entries.c */
 int64_t kap_task_find_refused_write(void *task, int64_t until_ns); /* see kap_node_find_refused_write() */
 int64_t kap_task_find_input_lag(void *task, int64_t until_ns);     /* see kap_node_find_input_lag() */
 
@@ -365,7 +365,7 @@ void kap_index_remove(struct kap_index *ix, struct kap_branch *b);
 /* Branches that may want a series, in any order, each once. The array is the index's, until the next call. */
 size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, struct kap_branch ***ret);
 
-/* ordered.c */
+/* ordered_input.c */
 int64_t kap_engine_now(const struct kap_engine *e);
 
 /* input.c */

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/processors.h"
 #include "base/stopping.h"
-#include "stream/engine/notices.h"
+#include "stream/engine/control_entries.h"
 
 #include <stdatomic.h>
 
@@ -49,7 +49,7 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
     e->cache = kap_series_cache_new(e->limits.max_series, &hooks);
     kap_series_limit_names(e->cache, e->limits.max_names);
     e->ingress_dbs = kap_map_new();
-    e->notices = kap_notices_new();
+    e->notices = kap_control_entries_new();
     e->tasks = kap_map_new();
     e->holds.measurements = kap_map_new();
     e->taps = kap_map_new();
@@ -105,7 +105,7 @@ void kap_engine_free(struct kap_engine *e)
     }
     kap_series_cache_free(e->cache);
     free_entrances(e);
-    kap_notices_free(e->notices);
+    kap_control_entries_free(e->notices);
     kap_map_free(e->tasks);
     kap_map_free(e->taps);
     kap_map_free(e->holds.measurements);

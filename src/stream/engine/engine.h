@@ -21,11 +21,11 @@
 #include <stdatomic.h>
 
 struct kap_engine;
-struct kap_entry_time; /* stream/engine/ordered.h */
-struct kap_hold;       /* stream/engine/held_input.h */
-struct kap_input;      /* parsed points on their way */
-struct kap_point_set;  /* stream/runtime/point_set.h */
-struct kap_recovery;   /* stream/engine/recovery.h */
+struct kap_entry_time;   /* stream/engine/ordered_input.h */
+struct kap_input_buffer; /* stream/engine/input_buffer.h */
+struct kap_input;        /* parsed points on their way */
+struct kap_point_set;    /* stream/runtime/point_set.h */
+struct kap_recovery;     /* stream/engine/recovery.h */
 
 struct kap_engine_limits {   /* 0: the default */
     size_t queue_bytes;      /* of parsed points waiting per worker (4 MiB: more would not be in its caches any more) */
@@ -57,9 +57,9 @@ enum { KAP_SILENT_GROUPS_HOURS = 48 };
 /* ---- tasks ---- */
 
 /* Points that came before a task starts: it gets those that were held, then all later ones, without those
- * that its state has. See stream/engine/held_input.h. */
-struct kap_held {
-    struct kap_hold *hold; /* stays the caller's; NULL: none */
+ * that its state has. See stream/engine/input_buffer.h. */
+struct kap_buffered_input {
+    struct kap_input_buffer *hold; /* stays the caller's; NULL: none */
     /* Replicas on other members have processed the first held points before they were replaced too. Alert nodes skip those
      * for which their topic has an event. */
     bool overlaps;
@@ -85,13 +85,13 @@ struct kap_task_options {
     struct kap_str run;      /* the enable revision or the replay: identity of its events; copied */
     struct kap_str snapshot; /* of kap_engine_task_save(); "": start empty. Refused: start empty, logged */
     bool snapshot_changed;   /* it is of an earlier form of the task: nodes that are still the same take their state */
-    struct kap_held held;    /* what came before the start */
-    int64_t replica_ns;      /* the snapshot is that of another member at this time of the cluster; 0: it is not */
-    bool is_behind;          /* it repeats what another member has done, whose alerts the topics have */
-    int64_t filled_from_ns;  /* the state has points that were read from InfluxDB, from then on; 0: none */
+    struct kap_buffered_input held; /* what came before the start */
+    int64_t replica_ns;     /* the snapshot is that of another member at this time of the cluster; 0: it is not */
+    bool is_behind;         /* it repeats what another member has done, whose alerts the topics have */
+    int64_t filled_from_ns; /* the state has points that were read from InfluxDB, from then on; 0: none */
     /* Called when the nodes are open, or could not be opened. It may change what is held; false: the task is not wanted any more.
      * NULL: it is. */
-    bool (*opened)(void *ctx, struct kap_held *held);
+    bool (*opened)(void *ctx, struct kap_buffered_input *held);
     void *opened_ctx;
 };
 
@@ -128,7 +128,7 @@ enum kap_status kap_engine_task_stats(struct kap_engine *e, struct kap_str id, s
                                       struct kap_graph **graph, struct kap_error *err);
 /* A snapshot of all nodes' state between two messages (nothing when no node has any). It is copied on the task's
  * worker in parts of about a millisecond, with messages worked off in between, and is yet that of one moment: see
- * stream/runtime/run.h. One snapshot is taken at a time, others wait. */
+ * stream/runtime/instance.h. One snapshot is taken at a time, others wait. */
 struct kap_save_sink {
     bool (*part)(void *ctx, struct kap_str bytes); /* on the calling thread; false: no more is wanted */
     void *ctx;
@@ -148,10 +148,10 @@ enum kap_status kap_engine_task_save(struct kap_engine *e, struct kap_str id, st
 uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id);
 
 /* Runs fn on the task's worker, between two messages, after what was accepted before; waits for it. For what
- * drives a task from outside, such as batch queries: fn pushes with kap_shard_* (stream/runtime/run.h). */
-struct kap_shard;
+ * drives a task from outside, such as batch queries: fn pushes with kap_shard_* (stream/runtime/instance.h). */
+struct kap_instance;
 enum kap_status kap_engine_with_task(struct kap_engine *e, struct kap_str id,
-                                     void (*fn)(struct kap_shard *s, void *ctx), void *ctx, struct kap_error *err);
+                                     void (*fn)(struct kap_instance *s, void *ctx), void *ctx, struct kap_error *err);
 
 /* ---- input ---- */
 
@@ -164,12 +164,12 @@ struct kap_write {
     bool is_own;              /* made by this server: no sign that data come */
     bool remote_write;        /* the body is no line protocol, but one of Prometheus (base/data/remote_write.h) */
     bool packed;              /* the body is no line protocol, but points of another member (base/data/packed.h) */
-    bool is_ordered;          /* for or from an entry of a cluster: see stream/engine/ordered.h */
+    bool is_ordered;          /* for or from an entry of a cluster: see stream/engine/ordered_input.h */
     bool all_or_nothing;      /* a bad line refuses the others as well */
     /* See struct kap_line_options. */
     void (*bad_line)(void *ctx, size_t number, struct kap_str line, const char *why);
     void *bad_line_ctx;
-    /* The rest is for kap_order_send_lines(). */
+    /* The rest is for kap_cluster_input_send_lines(). */
     bool is_scraped, is_subscribed;
     const struct kap_loop_origin *loop; /* A task has made it, whose state must not move before the cluster has it. */
     struct kap_input *parsed;           /* the points of the body, borrowed; NULL: it is not parsed yet */

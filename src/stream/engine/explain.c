@@ -11,11 +11,11 @@ struct gathered {
     struct kap_node_reason (*reasons)[KAP_REASONS_ALL]; /* of each node; texts are copies */
     const struct kap_explain *asked;
     struct kap_buf why; /* an object; empty: nothing is known */
-    struct kap_why_values values;
+    struct kap_explanation_values values;
 };
 
 /* The first alert that knows an answer, or the one that is named. */
-static void ask_why(struct kap_shard *s, struct gathered *g)
+static void ask_why(struct kap_instance *s, struct gathered *g)
 {
     const struct kap_str name = g->asked->node;
     bool known = false;
@@ -36,7 +36,7 @@ static void ask_why(struct kap_shard *s, struct gathered *g)
         kap_buf_reset(&g->why);
 }
 
-static void gather(struct kap_shard *s, void *ctx)
+static void gather(struct kap_instance *s, void *ctx)
 {
     struct gathered *g = ctx;
     if (g->asked)
@@ -117,13 +117,13 @@ static void counters_json(struct kap_json *j, const struct kap_node_stats *st)
 }
 
 /* The fields of one kind; `kind` LOWEST: with the highest beside it. */
-static void fields_json(struct kap_json *j, const char *key, const struct kap_graph_node *n, enum kap_why_kind kind,
-                        const struct kap_why_values *values)
+static void fields_json(struct kap_json *j, const char *key, const struct kap_graph_node *n,
+                        enum kap_explanation_kind kind, const struct kap_explanation_values *values)
 {
     bool any = false;
     for (size_t i = 0; i < values->n; i++) {
-        const struct kap_why_value *v = &values->v[i];
-        if (v->node != n || !v->field || v->kind != kind || (kind == KAP_WHY_LOWEST && i + 1 == values->n))
+        const struct kap_explanation_value *v = &values->v[i];
+        if (v->node != n || !v->field || v->kind != kind || (kind == KAP_EXPLANATION_LOWEST && i + 1 == values->n))
             continue;
         if (!any) {
             kap_json_key(j, key);
@@ -131,7 +131,7 @@ static void fields_json(struct kap_json *j, const char *key, const struct kap_gr
         }
         any = true;
         kap_json_keyn(j, kap_sym_str(v->field));
-        if (kind == KAP_WHY_LOWEST) {
+        if (kind == KAP_EXPLANATION_LOWEST) {
             kap_json_array(j);
             kap_json_f64(j, v->v);
             kap_json_f64(j, v[1].v);
@@ -145,17 +145,17 @@ static void fields_json(struct kap_json *j, const char *key, const struct kap_gr
 }
 
 /* What it had passed on at the time that was asked for. */
-static void values_json(struct kap_json *j, const struct kap_graph_node *n, const struct kap_why_values *values)
+static void values_json(struct kap_json *j, const struct kap_graph_node *n, const struct kap_explanation_values *values)
 {
-    fields_json(j, "values", n, KAP_WHY_FIELD, values);
-    fields_json(j, "ranges", n, KAP_WHY_LOWEST, values);
+    fields_json(j, "values", n, KAP_EXPLANATION_FIELD, values);
+    fields_json(j, "ranges", n, KAP_EXPLANATION_LOWEST, values);
     for (size_t i = 0; i < values->n; i++)
         if (values->v[i].node == n && !values->v[i].field)
             number(j, "points", llround(values->v[i].v));
 }
 
 static void node_json(struct kap_json *j, const struct kap_node_stats *st, const struct kap_node_reason *reasons,
-                      const struct kap_why_values *values)
+                      const struct kap_explanation_values *values)
 {
     const struct kap_graph_node *n = st->node;
     const struct kap_node_run *run = n->type->run;

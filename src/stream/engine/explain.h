@@ -7,7 +7,7 @@
 
 struct kap_explain {     /* why did it alert, or not? */
     struct kap_str node; /* the alert node; "": the first that knows */
-    struct kap_why why;
+    struct kap_explanation why;
 };
 
 typedef void (*kap_explain_fn)(void *ctx, const struct kap_graph *graph, struct kap_json *j);

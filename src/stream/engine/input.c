@@ -648,7 +648,7 @@ static void write_to_log(struct kap_input *in, bool is_read)
     const bool is_in_log = in->is_logged &&
                            e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read || is_held, is_held, in->bookmark);
     if (is_held)
-        kap_held_add_entry(in, is_in_log);
+        kap_buffered_input_add_entry(in, is_in_log);
 }
 
 static void send(struct kap_input *in, uint64_t workers)

@@ -91,8 +91,8 @@ static void refresh_unref(struct refresh *r)
 static void publish_task(struct kap_worker *w, struct kap_str id)
 {
     const struct kap_task *t = kap_worker_task(w, id, 0);
-    for (size_t i = 0; t && i < t->shard->n; i++) {
-        struct kap_node *n = &t->shard->nodes[i];
+    for (size_t i = 0; t && i < t->instance->n; i++) {
+        struct kap_node *n = &t->instance->nodes[i];
         if (strcmp(n->gn->type->kind, "http_out") == 0)
             (void)n->run->wake(n, n->state);
     }

@@ -57,7 +57,7 @@ static void look_ahead(struct kap_past_input *in, int64_t until_ns)
         in->logged_ns = in->has_logged ? in->logged_ns : until_ns;
     }
     if (!in->has_kept && in->kept_ns < until_ns) {
-        in->has_kept = kap_held_find_entry(in->engine, in->kept_ns, until_ns, &in->kept);
+        in->has_kept = kap_buffered_input_find_entry(in->engine, in->kept_ns, until_ns, &in->kept);
         in->kept_ns = in->has_kept ? in->kept.at.position_ns : until_ns;
     }
 }
@@ -106,7 +106,7 @@ bool kap_past_input_read(struct kap_past_input *in, int64_t until_ns, struct kap
     return true;
 }
 
-void kap_past_input_each_point(const struct kap_hold *h, int64_t after_ns, int64_t until_ns,
+void kap_past_input_each_point(const struct kap_input_buffer *h, int64_t after_ns, int64_t until_ns,
                                void (*fn)(void *ctx, const struct kap_point *p), void *ctx)
 {
     struct kap_map *measurements = kap_map_new();

@@ -7,7 +7,7 @@
 #include "base/problems.h"
 #include "base/timeouts.h"
 #include "stream/runtime/point_set.h"
-#include "stream/runtime/reach.h"
+#include "stream/runtime/lookback.h"
 
 #define RECENT_NS (2 * KAP_S)     /* a task that does not lag has stored the outputs of earlier points */
 #define READ_NS (10 * KAP_MINUTE) /* for older points it is not known whether they were read from InfluxDB */
@@ -86,7 +86,7 @@ void kap_recovery_unref(struct kap_recovery *r)
     kap_free(r);
 }
 
-int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_held *held)
+int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_buffered_input *held)
 {
     const struct kap_recovery *r = held->recovery;
     if (!r || !held->complete_after_ns || !held->position_ns)
@@ -127,7 +127,7 @@ static void note_latest(void *series, const struct kap_point *p)
     *latest_ns = KAP_MAX(*latest_ns, p->time_ns);
 }
 
-struct kap_recovered_series *kap_recovered_series_new(const struct kap_recovery *r, const struct kap_hold *h)
+struct kap_recovered_series *kap_recovered_series_new(const struct kap_recovery *r, const struct kap_input_buffer *h)
 {
     struct kap_recovered_series *s = KAP_NEW(struct kap_recovered_series);
     *s = (struct kap_recovered_series){ kap_map_new(), kap_arena_new() };
@@ -154,9 +154,9 @@ void kap_recovered_series_free(struct kap_recovered_series *s)
 
 /* ---- feeding a task ---- */
 
-void kap_behind_plan_replay(struct kap_behind *b)
+void kap_lagging_task_plan_replay(struct kap_lagging_task *b)
 {
-    const struct kap_held *held = &b->held;
+    const struct kap_buffered_input *held = &b->held;
     b->is_replaying = held->recovery && held->recovery->span.until_ns && held->position_ns;
     if (!b->is_replaying)
         return;
@@ -167,12 +167,12 @@ void kap_behind_plan_replay(struct kap_behind *b)
     b->replay_until_ns = held->recovery->span.until_ns;
 }
 
-void kap_behind_report_gap(struct kap_behind *b, const char *cause)
+void kap_lagging_task_report_gap(struct kap_lagging_task *b, const char *cause)
 {
-    if (b->has_gap || !b->task->shard)
+    if (b->has_gap || !b->task->instance)
         return;
     b->has_gap = true;
-    b->task->shard->replay.has_gap = kap_graph_depends_on_past(b->task->shard->graph);
+    b->task->instance->replay.has_gap = kap_graph_depends_on_past(b->task->instance->graph);
     kap_log(KAP_LOG_WARN, "task_store", "task starts with a gap", kap_kv_n("task", b->task->id),
             kap_kv_s("cause", cause));
     kap_problem_raise(KAP_PROBLEM_TASKS_LACK_POINTS, KAP_STR(""),
@@ -180,85 +180,86 @@ void kap_behind_report_gap(struct kap_behind *b, const char *cause)
                       cause);
 }
 
-void kap_behind_begin(struct kap_behind *b)
+void kap_lagging_task_begin(struct kap_lagging_task *b)
 {
     struct kap_task *t = b->task;
     const struct kap_recovery *r = b->held.recovery;
     kap_worker_attach_task(t);
-    t->shard->overlaps = b->held.overlaps;
+    t->instance->overlaps = b->held.overlaps;
     if (b->is_replaying && b->replay_after_ns < r->span.deleted_ns)
-        kap_behind_report_gap(b, "the input log does not reach back to its checkpoint. Raise [input] size");
-    if (b->is_replaying && b->held.is_outdated && kap_graph_depends_on_past(t->shard->graph))
-        kap_behind_report_gap(b, "this member has no recent checkpoint of it");
+        kap_lagging_task_report_gap(b, "the input log does not reach back to its checkpoint. Raise [input] size");
+    if (b->is_replaying && b->held.is_outdated && kap_graph_depends_on_past(t->instance->graph))
+        kap_lagging_task_report_gap(b, "this member has no recent checkpoint of it");
     for (size_t i = 0; r && i < r->nmissed; i++)
         kap_worker_feed(t->worker, t, &r->missed[i]);
 }
 
-static enum kap_recovery_phase phase_at(const struct kap_behind *b, int64_t position_ns)
+static enum kap_recovery_phase phase_at(const struct kap_lagging_task *b, int64_t position_ns)
 {
-    const struct kap_held *held = &b->held;
+    const struct kap_buffered_input *held = &b->held;
     const int64_t age_ns = b->replay_until_ns - position_ns;
     const bool are_outputs_known = held->outputs_known_ns && position_ns >= held->outputs_known_ns;
     if (age_ns >= MADE_UP_NS || position_ns <= held->outputs_stored_ns)
         return KAP_RECOVERY_OLD;
     if (are_outputs_known || age_ns < (held->recovery->span.has_moved ? KAP_MOVE_NS : 0))
-        return b->task->shard->replay.has_gap ? KAP_RECOVERY_RECENT : KAP_RECOVERY_MOVED;
+        return b->task->instance->replay.has_gap ? KAP_RECOVERY_RECENT : KAP_RECOVERY_MOVED;
     return age_ns < RECENT_NS ? KAP_RECOVERY_RECENT : KAP_RECOVERY_EARLIER;
 }
 
 static void end_phase(const struct kap_task *t)
 {
-    if (t->shard)
-        kap_shard_set_recovery(t->shard, KAP_RECOVERY_NONE, false);
+    if (t->instance)
+        kap_instance_set_recovery(t->instance, KAP_RECOVERY_NONE, false);
 }
 
 /* Only `stats` nodes have timers in the past. Later timers must not fire: a position is ahead of the time after a step of a clock. */
-static void replay_timers(const struct kap_behind *b, int64_t until_ns)
+static void replay_timers(const struct kap_lagging_task *b, int64_t until_ns)
 {
     struct kap_task *t = b->task;
-    while (t->shard && t->shard->complete_after_ns) {
-        const int64_t at_ns = kap_shard_next_timer(t->shard);
+    while (t->instance && t->instance->complete_after_ns) {
+        const int64_t at_ns = kap_instance_next_timer(t->instance);
         if (!at_ns || at_ns > KAP_MIN(until_ns, b->started_ns))
             return;
-        kap_shard_set_recovery(t->shard, phase_at(b, at_ns), false);
+        kap_instance_set_recovery(t->instance, phase_at(b, at_ns), false);
         kap_worker_fire_timer(t->worker, t, at_ns);
         end_phase(t);
     }
 }
 
 /* The task sees no ticks and only its own entries. Other replicas have fired each timer in time, unless all entries have paused. */
-void kap_behind_fire_timers(struct kap_behind *b, int64_t clock_ns)
+void kap_lagging_task_fire_timers(struct kap_lagging_task *b, int64_t clock_ns)
 {
     if (b->is_replaying)
         replay_timers(b, clock_ns);
     b->is_replaying = false;
     struct kap_task *t = b->task;
-    for (int64_t at_ns; t->shard && (at_ns = kap_shard_next_timer(t->shard)) && at_ns <= clock_ns;)
+    for (int64_t at_ns; t->instance && (at_ns = kap_instance_next_timer(t->instance)) && at_ns <= clock_ns;)
         kap_worker_fire_timer(t->worker, t, at_ns < t->worker->engine->resumed_ns ? clock_ns : at_ns);
 }
 
-static void replay_point(const struct kap_behind *b, int64_t position_ns, const struct kap_line_batch *one,
+static void replay_point(const struct kap_lagging_task *b, int64_t position_ns, const struct kap_line_batch *one,
                          bool is_overtaken)
 {
     struct kap_task *t = b->task;
     replay_timers(b, position_ns);
-    if (!t->shard)
+    if (!t->instance)
         return;
     /* The input log has the position of an entry, and not its time. It notes a gap where they differ. */
-    t->shard->replay.position_ns = position_ns;
-    t->shard->replay.is_entry_time = b->held.complete_after_ns && position_ns > b->held.complete_after_ns;
-    kap_shard_set_recovery(t->shard, phase_at(b, position_ns), is_overtaken);
+    t->instance->replay.position_ns = position_ns;
+    t->instance->replay.is_entry_time = b->held.complete_after_ns && position_ns > b->held.complete_after_ns;
+    kap_instance_set_recovery(t->instance, phase_at(b, position_ns), is_overtaken);
     kap_worker_feed(t->worker, t, one);
     end_phase(t);
 }
 
 /* In a cluster the task gets each point at the time of its entry, and its timers fire between the same points as those of
  * the other replicas. */
-static void feed_held_point(struct kap_behind *b, const struct kap_entry_time *at, const struct kap_line_batch *one)
+static void feed_held_point(struct kap_lagging_task *b, const struct kap_entry_time *at,
+                            const struct kap_line_batch *one)
 {
     struct kap_task *t = b->task;
-    kap_behind_fire_timers(b, at->clock_ns);
-    kap_pin_entry(at->clock_ns, at->is_brought);
+    kap_lagging_task_fire_timers(b, at->clock_ns);
+    kap_pin_entry(at->clock_ns, at->is_resubmitted);
     kap_worker_feed(t->worker, t, one);
     kap_pin_entry(0, false);
 }
@@ -271,7 +272,8 @@ static bool was_read(const struct kap_point_set *read, const struct kap_line_bat
     return kap_point_set_has(read, kap_point_key(&p));
 }
 
-void kap_behind_feed_point(struct kap_behind *b, const struct kap_past_entry *entry, size_t i, bool is_overtaken)
+void kap_lagging_task_feed_point(struct kap_lagging_task *b, const struct kap_past_entry *entry, size_t i,
+                                 bool is_overtaken)
 {
     const int64_t position_ns = entry->at.position_ns;
     const bool is_replayed = position_ns <= b->replay_until_ns;

@@ -12,7 +12,7 @@
 
 #include "base/duration.h"
 #include "base/data/logged.h"
-#include "stream/engine/ordered.h"
+#include "stream/engine/ordered_input.h"
 
 /* ---- the log ---- */
 
@@ -80,7 +80,7 @@ enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_o
                                    const struct kap_recovery_sink *sink, struct kap_error *err);
 
 /* The time of the latest recent point of each series in a recovery, for the measurements of a hold. Reads the log. */
-struct kap_recovered_series *kap_recovered_series_new(const struct kap_recovery *r, const struct kap_hold *h);
+struct kap_recovered_series *kap_recovered_series_new(const struct kap_recovery *r, const struct kap_input_buffer *h);
 int64_t kap_recovered_series_latest(void *series, const struct kap_point *p); /* INT64_MIN: it has no such series */
 void kap_recovered_series_free(struct kap_recovered_series *s);               /* NULL is fine */
 

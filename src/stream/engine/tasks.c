@@ -123,7 +123,7 @@ static void add_branch(struct kap_task *t, struct kap_node *node)
     struct kap_branch *b = KAP_NEW(struct kap_branch);
     b->task = t;
     b->node = node;
-    b->shard = t->shard;
+    b->instance = t->instance;
     b->refs = 1;
     if (node && node->run->route_key)
         node->run->route_key(node, node->state, &b->key);
@@ -135,8 +135,8 @@ static void add_branch(struct kap_task *t, struct kap_node *node)
 /* The children of the stream root, which is how points come into the graph. */
 static void find_branches(struct kap_task *t)
 {
-    for (size_t i = 0; i < t->shard->n; i++) {
-        struct kap_node *root = &t->shard->nodes[i];
+    for (size_t i = 0; i < t->instance->n; i++) {
+        struct kap_node *root = &t->instance->nodes[i];
         if (root->gn->nparents || strcmp(root->gn->type->kind, "stream") != 0) /* stats are roots too, but no input */
             continue;
         t->is_counted |= root->watch != NULL;
@@ -172,7 +172,7 @@ static void task_free(struct kap_task *t)
     for (size_t i = 0; i < t->nbranches; i++)
         kap_free(t->branches[i]);
     kap_free((void *)t->branches);
-    kap_shard_free(t->shard);
+    kap_instance_free(t->instance);
     kap_free((void *)t->ingress_dbs);
     kap_free(t->bases);
     kap_free(t->error);
@@ -181,18 +181,18 @@ static void task_free(struct kap_task *t)
     kap_free(t);
 }
 
-static enum kap_status new_shard(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
-                                 struct kap_error *err)
+static enum kap_status new_instance(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
+                                    struct kap_error *err)
 {
     t->wall_ahead_ns = kap_engine_wall_ahead(e);
-    return kap_shard_new(opts->graph, t->id, e->services, &t->shard, err);
+    return kap_instance_new(opts->graph, t->id, e->services, &t->instance, err);
 }
 
 static enum kap_status open_without_state(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
                                           struct kap_error *err)
 {
-    KAP_TRY(new_shard(e, t, opts, err));
-    kap_shard_lose_past(t->shard, &(struct kap_lost_past){ NULL, INT64_MAX, INT64_MIN });
+    KAP_TRY(new_instance(e, t, opts, err));
+    kap_instance_lose_past(t->instance, &(struct kap_lost_past){ NULL, INT64_MAX, INT64_MIN });
     return KAP_OK;
 }
 
@@ -200,7 +200,7 @@ static enum kap_status load_snapshot(struct kap_task *t, const struct kap_task_o
 {
     KAP_WORK_ON(work, KAP_WORK_STATE, { t->id }, kap_str_hash(opts->snapshot));
     KAP_TRY(kap_quarantine_check(&work, err));
-    return kap_shard_load(t->shard, opts->snapshot, opts->snapshot_changed, err);
+    return kap_instance_load(t->instance, opts->snapshot, opts->snapshot_changed, err);
 }
 
 /* What cannot be used may have been loaded in part: the task begins anew then. */
@@ -210,29 +210,29 @@ static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task 
     struct kap_error damage;
     if (opts->snapshot.n == 0)
         return open_without_state(e, t, opts, err);
-    KAP_TRY(new_shard(e, t, opts, err));
-    t->shard->complete_after_ns = kap_held_complete_after(t, &opts->held);
+    KAP_TRY(new_instance(e, t, opts, err));
+    t->instance->complete_after_ns = kap_buffered_input_complete_after(t, &opts->held);
     if (load_snapshot(t, opts, &damage) == KAP_OK)
         return KAP_OK;
     kap_log(KAP_LOG_WARN, "kapacitor", "task starts without state: its snapshot cannot be used",
             kap_kv_n("task", t->id), kap_kv_s("err", damage.msg));
-    kap_shard_free(t->shard);
-    t->shard = NULL;
+    kap_instance_free(t->instance);
+    t->instance = NULL;
     return open_without_state(e, t, opts, err);
 }
 
-static enum kap_status open_shard(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
-                                  struct kap_error *err)
+static enum kap_status open_instance(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
+                                     struct kap_error *err)
 {
     const int64_t before_ns = kap_pin_time(opts->replica_ns);
     const enum kap_status st = open_from_snapshot(e, t, opts, err);
     (void)kap_pin_time(before_ns);
     KAP_TRY(st);
-    t->shard->run = t->run;
-    t->shard->filled_from_ns = opts->filled_from_ns;
-    t->shard->has_replicas = kap_engine_is_ordered(e);
-    t->shard->continues_replica = opts->replica_ns || opts->is_behind;
-    t->shard->budget_bytes = (int64_t)KAP_MIN(e->limits.task_bytes, (size_t)INT64_MAX);
+    t->instance->run = t->run;
+    t->instance->filled_from_ns = opts->filled_from_ns;
+    t->instance->has_replicas = kap_engine_is_ordered(e);
+    t->instance->continues_replica = opts->replica_ns || opts->is_behind;
+    t->instance->budget_bytes = (int64_t)KAP_MIN(e->limits.task_bytes, (size_t)INT64_MAX);
     return KAP_OK;
 }
 
@@ -244,7 +244,7 @@ struct add {
 static void run_add(struct kap_worker *w, struct kap_msg *m)
 {
     KAP_AUTO_FREE struct add *a = (struct add *)(void *)m;
-    if (a->t->shard)
+    if (a->t->instance)
         kap_worker_attach_task(a->t);
     kap_worker_admit_task(w, a->t);
 }
@@ -297,8 +297,8 @@ static void give_up_id(struct kap_engine *e, struct kap_task *t)
 }
 
 /* *ret has its ID, and no worker yet. */
-static enum kap_status open_task(struct kap_engine *e, const struct kap_task_options *opts, struct kap_held *held,
-                                 struct kap_task **ret, struct kap_error *err)
+static enum kap_status open_task(struct kap_engine *e, const struct kap_task_options *opts,
+                                 struct kap_buffered_input *held, struct kap_task **ret, struct kap_error *err)
 {
     struct kap_task *t = KAP_NEW(struct kap_task);
     t->id = dup_str(opts->id);
@@ -312,7 +312,7 @@ static enum kap_status open_task(struct kap_engine *e, const struct kap_task_opt
         return st;
     }
     find_entrances(e, t, opts->dbrps, opts->ndbrps);
-    st = open_shard(e, t, opts, err);
+    st = open_instance(e, t, opts, err);
     if (opts->opened && !opts->opened(opts->opened_ctx, held) && st == KAP_OK)
         st = kap_fail(err, KAP_ESTATE, "the task is not wanted any more");
     if (st != KAP_OK) {
@@ -328,11 +328,11 @@ static enum kap_status open_task(struct kap_engine *e, const struct kap_task_opt
 enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_options *opts, struct kap_error *err)
 {
     struct kap_task *t;
-    struct kap_held held = opts->held;
+    struct kap_buffered_input held = opts->held;
     KAP_TRY(open_task(e, opts, &held, &t, err));
     set_bases(e, t);
-    if (t->shard)
-        t->shard->entered = entered;
+    if (t->instance)
+        t->instance->entered = entered;
     t->started_ns = kap_engine_position(e);
     t->worker = idlest(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
@@ -363,8 +363,8 @@ static void leave(struct kap_engine *e, struct kap_task *t)
 /* On its worker: see stream/engine/recovery.h. */
 static int64_t position_of(const struct kap_task *t)
 {
-    return t->shard && t->shard->queried_ns ? t->shard->queried_ns
-                                            : KAP_MAX(t->started_ns, atomic_load(&t->worker->logged_ns));
+    return t->instance && t->instance->queried_ns ? t->instance->queried_ns
+                                                  : KAP_MAX(t->started_ns, atomic_load(&t->worker->logged_ns));
 }
 
 static void run_stop(struct kap_worker *w, void *ctx)
@@ -372,7 +372,7 @@ static void run_stop(struct kap_worker *w, void *ctx)
     struct kap_task *t = ctx;
     t->stopped_ns = position_of(t);
     if (t->hold_after)
-        kap_hold_begin(t->hold_after, w);
+        kap_input_buffer_begin(t->hold_after, w);
     kap_worker_remove_task(w, t);
 }
 
@@ -387,9 +387,9 @@ static enum kap_status no_state(struct kap_str id, struct kap_error *err)
 }
 
 /* In a cluster a timer may be due and wait for its entry. The state is then that of the moment before. */
-static int64_t time_of_state(const struct kap_engine *e, const struct kap_shard *s)
+static int64_t time_of_state(const struct kap_engine *e, const struct kap_instance *s)
 {
-    const int64_t now_ns = kap_engine_now(e), timer_ns = kap_shard_next_timer(s);
+    const int64_t now_ns = kap_engine_now(e), timer_ns = kap_instance_next_timer(s);
     return timer_ns && kap_engine_is_ordered(e) ? KAP_MIN(now_ns, timer_ns - 1) : now_ns;
 }
 
@@ -402,17 +402,17 @@ static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool 
     if (ret.position_ns)
         *ret.position_ns = t->stopped_ns;
     leave(e, t);
-    if (t->shard && settle)
-        kap_shard_settle(t->shard);
-    if (t->shard && ret.snapshot) {
-        const int64_t before_ns = kap_pin_time(time_of_state(e, t->shard));
-        kap_shard_save(t->shard, ret.snapshot);
+    if (t->instance && settle)
+        kap_instance_settle(t->instance);
+    if (t->instance && ret.snapshot) {
+        const int64_t before_ns = kap_pin_time(time_of_state(e, t->instance));
+        kap_instance_save(t->instance, ret.snapshot);
         (void)kap_pin_time(before_ns);
     }
-    if (ret.snapshot && (!t->shard || atomic_load(&t->shard->failed)))
+    if (ret.snapshot && (!t->instance || atomic_load(&t->instance->failed)))
         st = no_state(t->id, err);
-    kap_shard_free(t->shard);
-    t->shard = NULL;
+    kap_instance_free(t->instance);
+    t->instance = NULL;
     give_up_id(e, t);
     task_free(t);
     return st;
@@ -457,7 +457,7 @@ enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_o
     struct kap_task *t;
     struct kap_task_options alone = *opts;
     alone.held.hold = NULL; /* Its nodes must not expect the held points. */
-    struct kap_held held = alone.held;
+    struct kap_buffered_input held = alone.held;
     KAP_TRY(open_task(e, &alone, &held, &t, err));
     t->worker = idlest(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
@@ -469,13 +469,13 @@ void kap_task_end_recovery(struct kap_task *t, const struct kap_recovery_sink *s
 {
     struct kap_engine *e = t->worker->engine;
     KAP_AUTO_BUF struct kap_buf state = { 0 };
-    const bool has_failed = atomic_load(&t->shard->failed);
+    const bool has_failed = atomic_load(&t->instance->failed);
     if (!has_failed)
-        kap_shard_save(t->shard, &state);
+        kap_instance_save(t->instance, &state);
     kap_lock(&e->tasks_lock);
     t->opening = false;
     kap_unlock(&e->tasks_lock);
-    kap_shard_free(KAP_STEAL(t->shard));
+    kap_instance_free(KAP_STEAL(t->instance));
     sink->done(sink->ctx, has_failed ? NULL : &state, position_ns);
     atomic_fetch_sub(&t->worker->ntasks, 1);
     give_up_id(e, t);
@@ -491,14 +491,14 @@ void kap_worker_task_failed(struct kap_worker *w, struct kap_task *t)
         kap_unlock(&e->tasks_lock);
         return;
     }
-    struct kap_shard *s = t->shard;
+    struct kap_instance *s = t->instance;
     t->error = kap_strdup(s->failure->msg);
     t->state = KAP_TASK_STOPPING;
     kap_unlock(&e->tasks_lock);
 
     kap_worker_remove_task(w, t);
-    kap_shard_free(s);
-    t->shard = NULL;
+    kap_instance_free(s);
+    t->instance = NULL;
     leave(e, t);
     kap_log(KAP_LOG_ERROR, "kapacitor", "task failed", kap_kv_n("task", t->id), kap_kv_s("err", t->error));
     if (e->on_failure)
@@ -626,10 +626,10 @@ enum kap_status kap_engine_task_stats(struct kap_engine *e, struct kap_str id, s
         kap_unlock(&e->tasks_lock);
         return no_task(id, err);
     }
-    kap_shard_stats(t->shard, ret);
-    if (t->shard->graph->type == KAP_TASK_STREAM)
+    kap_instance_stats(t->instance, ret);
+    if (t->instance->graph->type == KAP_TASK_STREAM)
         show_root(e, t, ret);
-    *graph = kap_graph_ref(t->shard->graph);
+    *graph = kap_graph_ref(t->instance->graph);
     kap_unlock(&e->tasks_lock);
     return KAP_OK;
 }
@@ -652,7 +652,7 @@ int kap_engine_worker_of(struct kap_engine *e, struct kap_str id)
 struct with {
     struct kap_engine *e;
     struct kap_str id;
-    void (*fn)(struct kap_shard *s, void *ctx);
+    void (*fn)(struct kap_instance *s, void *ctx);
     void *ctx;
     bool done;
 };
@@ -664,7 +664,7 @@ struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64
     kap_lock(&e->tasks_lock);
     struct kap_task *t = (struct kap_task *)kap_map_get(e->tasks, id);
     /* The state comes first: another thread frees the shard of a task that stops, without the lock. */
-    const bool here = t && t->worker == w && t->state == KAP_TASK_RUNNING && t->shard && (!seq || t->seq == seq);
+    const bool here = t && t->worker == w && t->state == KAP_TASK_RUNNING && t->instance && (!seq || t->seq == seq);
     kap_unlock(&e->tasks_lock);
     return here ? t : NULL;
 }
@@ -676,14 +676,14 @@ static void run_with(struct kap_worker *w, void *ctx)
     if (!t)
         return;
     KAP_WORK_ON(work, KAP_WORK_TASK, { c->id });
-    c->fn(t->shard, c->ctx);
+    c->fn(t->instance, c->ctx);
     c->done = true;
-    if (atomic_load(&t->shard->failed))
+    if (atomic_load(&t->instance->failed))
         kap_worker_task_failed(w, t);
 }
 
 enum kap_status kap_engine_with_task(struct kap_engine *e, struct kap_str id,
-                                     void (*fn)(struct kap_shard *s, void *ctx), void *ctx, struct kap_error *err)
+                                     void (*fn)(struct kap_instance *s, void *ctx), void *ctx, struct kap_error *err)
 {
     struct kap_worker *w = kap_task_worker(e, id);
     struct with c = { e, id, fn, ctx, false };
@@ -700,7 +700,7 @@ enum kap_status kap_engine_with_task(struct kap_engine *e, struct kap_str id,
 struct save {
     struct kap_engine *e;
     const struct kap_save_sink *sink;
-    const struct kap_shard *shard; /* NULL: not begun */
+    const struct kap_instance *instance; /* NULL: not begun */
     uint32_t number;
     int64_t time_ns;       /* of the state */
     bool all, lost, early; /* early: a node has to fetch its state first */
@@ -721,45 +721,45 @@ static void raise_to(_Atomic int64_t *max, int64_t value)
         continue;
 }
 
-static void save_part(struct kap_shard *s, void *ctx)
+static void save_part(struct kap_instance *s, void *ctx)
 {
     struct save *sv = ctx;
     const int64_t start_ns = read_ns(CLOCK_MONOTONIC), start_cpu_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
-    sv->early = !sv->shard && (!kap_engine_await_task(sv->e, s->task, 0) || !kap_shard_save_ready(s));
+    sv->early = !sv->instance && (!kap_engine_await_task(sv->e, s->task, 0) || !kap_instance_save_ready(s));
     sv->lost = atomic_load(&s->failed);
     if (sv->early || sv->lost)
         return;
-    if (!sv->shard) {
+    if (!sv->instance) {
         sv->time_ns = time_of_state(sv->e, s);
         (void)kap_pin_time(sv->time_ns);
-        kap_shard_save_begin(s);
-        sv->shard = s;
+        kap_instance_save_begin(s);
+        sv->instance = s;
         sv->number = s->saves;
         const struct kap_task *t = kap_worker_task(kap_worker_self(), s->task, 0);
         if (t && sv->sink->ret_position_ns)
             *sv->sink->ret_position_ns = position_of(t);
-        if (t && t->shard && sv->sink->ret_is_answered)
-            *sv->sink->ret_is_answered = t->shard->answers == 0;
+        if (t && t->instance && sv->sink->ret_is_answered)
+            *sv->sink->ret_is_answered = t->instance->answers == 0;
         if (t && sv->sink->ret_at)
             *sv->sink->ret_at = (struct kap_entry_time){ t->worker->at.position_ns, sv->time_ns };
-    } else if (sv->shard != s || !s->saving || sv->number != s->saves) { /* it was started anew meanwhile */
+    } else if (sv->instance != s || !s->saving || sv->number != s->saves) { /* it was started anew meanwhile */
         sv->lost = true;
         return;
     }
     (void)kap_pin_time(sv->time_ns);
-    sv->all = kap_shard_save_part(s, SAVE_PART_NS, &sv->out);
+    sv->all = kap_instance_save_part(s, SAVE_PART_NS, &sv->out);
     (void)kap_pin_time(0);
     if (sv->all)
-        kap_shard_save_end(s);
+        kap_instance_save_end(s);
     raise_to(&sv->e->save_pause_max_ns, read_ns(CLOCK_MONOTONIC) - start_ns);
     raise_to(&sv->e->save_cpu_max_ns, read_ns(CLOCK_THREAD_CPUTIME_ID) - start_cpu_ns);
 }
 
-static void save_end(struct kap_shard *s, void *ctx)
+static void save_end(struct kap_instance *s, void *ctx)
 {
     const struct save *sv = ctx;
-    if (sv->shard == s && sv->number == s->saves)
-        kap_shard_save_end(s);
+    if (sv->instance == s && sv->number == s->saves)
+        kap_instance_save_end(s);
 }
 
 static enum kap_status save_all(struct save *sv, struct kap_str id, struct kap_error *err)
@@ -779,9 +779,9 @@ static enum kap_status save_all(struct save *sv, struct kap_str id, struct kap_e
     return KAP_OK;
 }
 
-static void ask_ready(struct kap_shard *s, void *ctx)
+static void ask_ready(struct kap_instance *s, void *ctx)
 {
-    *(bool *)ctx = kap_shard_save_ready(s);
+    *(bool *)ctx = kap_instance_save_ready(s);
 }
 
 /* Some nodes have to fetch their state, for which they need their worker; other tasks may be saved meanwhile. */
@@ -860,7 +860,7 @@ uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id)
     kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
     const bool running = t && t->state == KAP_TASK_RUNNING && !t->is_behind;
-    const uint64_t moves = running ? 1 + (uint64_t)kap_counter_get(&t->shard->moves) : 0;
+    const uint64_t moves = running ? 1 + (uint64_t)kap_counter_get(&t->instance->moves) : 0;
     kap_unlock(&e->tasks_lock);
     return moves;
 }
@@ -885,8 +885,8 @@ int64_t kap_engine_find_largest_task(struct kap_engine *e, struct kap_buf *ret_i
     kap_lock(&e->tasks_lock);
     for (size_t i = 0; kap_map_next(e->tasks, &i, NULL, &task);) {
         const struct kap_task *t = task;
-        const bool has_shard = t->state == KAP_TASK_RUNNING || (t->is_behind && t->opening);
-        const int64_t bytes = has_shard ? kap_counter_get(&t->shard->bytes) : 0;
+        const bool has_instance = t->state == KAP_TASK_RUNNING || (t->is_behind && t->opening);
+        const int64_t bytes = has_instance ? kap_counter_get(&t->instance->bytes) : 0;
         sum += bytes;
         if (bytes > most) {
             most = bytes;

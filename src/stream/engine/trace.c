@@ -1,11 +1,11 @@
 #include "stream/engine/trace.h"
 
-static void begin(struct kap_shard *s, void *ctx)
+static void begin(struct kap_instance *s, void *ctx)
 {
     kap_trace_begin(s, ctx);
 }
 
-static void finish(struct kap_shard *s, void *ctx)
+static void finish(struct kap_instance *s, void *ctx)
 {
     kap_trace_finish(s, ctx);
 }

@@ -3,7 +3,7 @@
 #include "alerts/state/event.h"
 #include "base/duration.h"
 #include "base/mem.h"
-#include "base/small.h"
+#include "base/small_alloc.h"
 #include "base/timer.h"
 
 #include <malloc.h>

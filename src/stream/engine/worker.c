@@ -118,7 +118,7 @@ void kap_worker_call(struct kap_worker *w, void (*fn)(struct kap_worker *w, void
 static int timer_cmp(const void *a, const void *b)
 {
     const struct kap_task *x = (const struct kap_task *)a, *y = (const struct kap_task *)b;
-    const int64_t at_x = kap_shard_next_timer(x->shard), at_y = kap_shard_next_timer(y->shard);
+    const int64_t at_x = kap_instance_next_timer(x->instance), at_y = kap_instance_next_timer(y->instance);
     if (at_x != at_y)
         return at_x < at_y ? -1 : 1;
     return x->seq < y->seq ? -1 : x->seq > y->seq;
@@ -140,11 +140,11 @@ static void out_of_timers(struct kap_worker *w, struct kap_task *t)
  * after. */
 static void into_timers(struct kap_worker *w, struct kap_task *t)
 {
-    if (t->is_added && t->shard && kap_shard_next_timer(t->shard))
+    if (t->is_added && t->instance && kap_instance_next_timer(t->instance))
         kap_heap_push(&w->timers, t);
 }
 
-static void shard_timers_moved(struct kap_shard *s, void *ctx)
+static void instance_timers_moved(struct kap_instance *s, void *ctx)
 {
     struct kap_task *t = (struct kap_task *)ctx;
     struct kap_worker *w = t->worker;
@@ -159,7 +159,7 @@ static void shard_timers_moved(struct kap_shard *s, void *ctx)
 static void set_timers_back(struct kap_worker *w, int64_t by_ns)
 {
     for (size_t i = 0; i < w->timers.n; i++)
-        kap_shard_clock_set_back(((struct kap_task *)w->timers.items[i])->shard, by_ns);
+        kap_instance_clock_set_back(((struct kap_task *)w->timers.items[i])->instance, by_ns);
 }
 
 static void follow_clock(struct kap_worker *w)
@@ -173,10 +173,10 @@ static void follow_clock(struct kap_worker *w)
 static void fire(struct kap_worker *w, struct kap_task *t, int64_t now_ns)
 {
     out_of_timers(w, t);
-    t->shard->timers_moved = NULL;
-    (void)kap_shard_fire(t->shard, now_ns);
-    t->shard->timers_moved = shard_timers_moved;
-    if (kap_shard_has_failed(t->shard))
+    t->instance->timers_moved = NULL;
+    (void)kap_instance_fire(t->instance, now_ns);
+    t->instance->timers_moved = instance_timers_moved;
+    if (kap_shard_has_failed(t->instance))
         kap_worker_task_failed(w, t);
     else
         into_timers(w, t);
@@ -185,7 +185,7 @@ static void fire(struct kap_worker *w, struct kap_task *t, int64_t now_ns)
 /* Each timer fires with its own time. So its result depends only on the points before it, not on which ticks there are. */
 void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
 {
-    const int64_t at_ns = kap_shard_next_timer(t->shard);
+    const int64_t at_ns = kap_instance_next_timer(t->instance);
     const int64_t now_ns = clock_ns - at_ns > KAP_OVERDUE_NS ? clock_ns : at_ns;
     const int64_t before_ns = kap_pin_time(now_ns);
     fire(w, t, now_ns);
@@ -199,7 +199,7 @@ void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *a
         set_timers_back(w, back_ns);
     w->at = *at;
     w->ticked_ns = 0;
-    for (struct kap_task *t; (t = kap_heap_peek(&w->timers)) && kap_shard_next_timer(t->shard) <= at->clock_ns;)
+    for (struct kap_task *t; (t = kap_heap_peek(&w->timers)) && kap_instance_next_timer(t->instance) <= at->clock_ns;)
         kap_worker_fire_timer(w, t, at->clock_ns);
 }
 
@@ -219,7 +219,7 @@ static int64_t fire_timers(struct kap_worker *w)
     if (kap_heap_peek(&w->timers))
         follow_clock(w);
     for (struct kap_task *t; (t = kap_heap_peek(&w->timers));) {
-        const int64_t at_ns = kap_shard_next_timer(t->shard), now_ns = kap_engine_now(w->engine);
+        const int64_t at_ns = kap_instance_next_timer(t->instance), now_ns = kap_engine_now(w->engine);
         if (at_ns > now_ns)
             return at_ns;
         if (kap_engine_is_ordered(w->engine))
@@ -237,18 +237,18 @@ static void branch_unref(struct kap_branch *b)
         kap_free(b);
 }
 
-static void drop_targets(struct kap_route *r)
+static void drop_targets(struct kap_series_route *r)
 {
     const struct kap_target *targets = kap_route_targets(r);
     for (uint32_t i = 0; i < r->one.n; i++) {
         struct kap_branch *b = targets[i].branch;
         if (!b->dead && targets[i].group) /* a dead one took its groups along */
-            kap_group_unref(b->shard->groups, targets[i].group);
+            kap_group_unref(b->instance->groups, targets[i].group);
         branch_unref(b);
     }
     if (r->one.n > 1)
         kap_free(r->many);
-    *r = (struct kap_route){ 0 };
+    *r = (struct kap_series_route){ 0 };
 }
 
 static int target_cmp(const void *a, const void *b)
@@ -279,7 +279,7 @@ static enum kap_wanted wants(struct kap_branch *b, const struct kap_series *s, s
         .db = source->db, .rp = source->rp, .name = s->family->name, .tags = kap_series_tags(s)
     };
     const enum kap_wanted wanted = b->node->run->route(b->node, b->node->state, &p, group);
-    kap_arena_reset(b->shard->scratch);
+    kap_arena_reset(b->instance->scratch);
     return wanted;
 }
 
@@ -288,15 +288,15 @@ static bool admit_group(const struct kap_branch *b, struct kap_group *g)
 {
     if (!g || kap_node_admit_group(b->node, g))
         return true;
-    kap_group_unref(b->shard->groups, g);
+    kap_group_unref(b->instance->groups, g);
     return false;
 }
 
 /* The route stays stale if a task refuses its group, so that the next point asks again. */
-static void make_route(struct kap_worker *w, struct kap_route *r, const struct kap_series *s)
+static void make_route(struct kap_worker *w, struct kap_series_route *r, const struct kap_series *s)
 {
-    struct kap_route former = *r; /* It keeps its groups known, and points that wait may refer to them. */
-    *r = (struct kap_route){ 0 };
+    struct kap_series_route former = *r; /* It keeps its groups known, and points that wait may refer to them. */
+    *r = (struct kap_series_route){ 0 };
     bool is_refused = false;
     struct kap_branch **found;
     const size_t n = kap_index_candidates(w->index, s, &found);
@@ -332,7 +332,7 @@ void kap_worker_forget_series(struct kap_worker *w, uint32_t id)
         drop_targets(&w->routes[id]);
 }
 
-static struct kap_route *route_of(struct kap_worker *w, const struct kap_line_point *p)
+static struct kap_series_route *route_of(struct kap_worker *w, const struct kap_line_point *p)
 {
     if (p->series_id >= w->nroutes) {
         uint32_t cap = w->nroutes;
@@ -340,7 +340,7 @@ static struct kap_route *route_of(struct kap_worker *w, const struct kap_line_po
         memset(w->routes + w->nroutes, 0, (cap - w->nroutes) * sizeof *w->routes);
         w->nroutes = cap;
     }
-    struct kap_route *r = &w->routes[p->series_id];
+    struct kap_series_route *r = &w->routes[p->series_id];
     if (r->one.version == w->version)
         return r;
     if (p->series_id % SERIES_A_MEASUREMENT ==
@@ -367,10 +367,10 @@ static void deliver(struct kap_worker *w, const struct kap_target *to, struct ka
     }
     p->group = to->group;
     p->decided = to->decided;
-    kap_shard_point(b->shard, b->node, p);
+    kap_instance_point(b->instance, b->node, p);
     p->group = NULL;
     p->decided = false;
-    if (kap_shard_has_failed(b->shard))
+    if (kap_shard_has_failed(b->instance))
         task_failed(w, b->task);
 }
 
@@ -397,7 +397,7 @@ static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct
     b->refs++;
     deliver(w, &to, &p);
     if (to.group && !b->dead)
-        kap_group_unref(b->shard->groups, to.group);
+        kap_group_unref(b->instance->groups, to.group);
     branch_unref(b);
 }
 
@@ -445,7 +445,7 @@ static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b
 {
     struct kap_by_task *q = &w->by_task;
     const struct kap_line_point *const points = b->points; /* copies, to be kept in registers */
-    const struct kap_route *const routes = w->routes;
+    const struct kap_series_route *const routes = w->routes;
     const struct kap_branch *branch = routes[points[i].series_id].one.branch;
     const struct kap_graph_node *node = branch->node->gn;
     const uint32_t nroutes = w->nroutes, version = w->version;
@@ -482,11 +482,11 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
         w->at.clock_ns = 0;
     for (struct kap_task *t = w->counted; t; t = t->next_counted)
         count_at_root(t, b);
-    kap_pin_entry(in->at.clock_ns, in->at.is_brought);
+    kap_pin_entry(in->at.clock_ns, in->at.is_resubmitted);
     w->batch = b;
     kap_already_read_expire(w, in->began_ns);
     for (size_t i = 0; i < b->n;) {
-        const struct kap_route *r = route_of(w, &b->points[i]);
+        const struct kap_series_route *r = route_of(w, &b->points[i]);
         if (r->one.n == 1 && is_of_latest_task(&w->by_task, r->one.branch) && !w->reads && r->one.version) {
             i = continue_task(w, b, i);
             continue;
@@ -525,8 +525,8 @@ static void run_wake(struct kap_worker *w, struct kap_msg *m)
     kap_free(k);
     if (!t)
         return;
-    kap_shard_wake(t->shard);
-    if (atomic_load(&t->shard->failed))
+    kap_instance_wake(t->instance);
+    if (atomic_load(&t->instance->failed))
         kap_worker_task_failed(w, t);
 }
 
@@ -544,13 +544,13 @@ static void call_in(void *ctx)
 
 void kap_worker_attach_task(struct kap_task *t)
 {
-    t->shard->engine_task = t;
-    t->shard->admit_group = kap_budget_admit_group;
-    t->shard->find_refused_write = kap_task_find_refused_write;
-    t->shard->find_input_lag = kap_task_find_input_lag;
-    t->shard->timers_ctx = t;
-    t->shard->timers_moved = shard_timers_moved;
-    kap_shard_attach(t->shard, call_in, t);
+    t->instance->engine_task = t;
+    t->instance->admit_group = kap_budget_admit_group;
+    t->instance->find_refused_write = kap_task_find_refused_write;
+    t->instance->find_input_lag = kap_task_find_input_lag;
+    t->instance->timers_ctx = t;
+    t->instance->timers_moved = instance_timers_moved;
+    kap_instance_attach(t->instance, call_in, t);
 }
 
 void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
@@ -559,8 +559,8 @@ void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
         kap_index_add(w->index, t->branches[i]);
     follow_clock(w);
     /* Another thread has opened its nodes, and the clock may have been set since. */
-    if (t->shard && t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS && !kap_engine_is_ordered(w->engine))
-        kap_shard_clock_set_back(t->shard, t->wall_ahead_ns - w->wall_ahead_ns);
+    if (t->instance && t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS && !kap_engine_is_ordered(w->engine))
+        kap_instance_clock_set_back(t->instance, t->wall_ahead_ns - w->wall_ahead_ns);
     t->is_added = true;
     into_timers(w, t);
     if (t->is_counted) {
@@ -591,10 +591,10 @@ void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t)
         kap_problem_end(KAP_PROBLEM_GROUPS_REFUSED, t->id);
     kap_already_read_end(w, t);
     out_of_timers(w, t);
-    if (t->shard) {
-        t->shard->timers_moved = NULL;
-        t->shard->admit_group = NULL;
-        kap_shard_attach(t->shard, NULL, NULL);
+    if (t->instance) {
+        t->instance->timers_moved = NULL;
+        t->instance->admit_group = NULL;
+        kap_instance_attach(t->instance, NULL, NULL);
     }
     w->version++;
 }
@@ -632,7 +632,7 @@ struct kap_worker *kap_worker_self(void)
 static void *work(void *arg)
 {
     struct kap_worker *w = self = (struct kap_worker *)arg;
-    struct kap_watched watched = { .name = "a worker", .fatal_s = FATAL_S };
+    struct kap_watched_thread watched = { .name = "a worker", .fatal_s = FATAL_S };
     kap_watched_begin(&watched);
     for (bool quit = false, had_input = false; !quit;) {
         const int64_t aging_in_ns = kap_worker_age_groups(w);

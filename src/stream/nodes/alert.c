@@ -226,20 +226,20 @@ static enum kap_status check(const struct kap_graph_node *node, struct kap_error
 }
 
 /* Finds handlers of discontinued services, and names in templates that do not exist. */
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     for (size_t i = 0; i < node->nhandlers; i++) {
         const struct kap_graph_handler *h = &node->handlers[i];
         if (h->type->gone)
             return kap_fail(err, KAP_EINVAL, "%s: %s", h->type->method, h->type->gone);
-        const char *why = h->type->foresee ? h->type->foresee(h->options, NULL) : NULL;
+        const char *why = h->type->precheck ? h->type->precheck(h->options, NULL) : NULL;
         if (why)
             return kap_fail(err, KAP_EINVAL, "%s: %s", h->type->method, why);
         if (kap_options_check(h->type, h->options, err) != KAP_OK)
             return kap_wrap(err, "%s is sent as it is written", h->type->method);
     }
-    return kap_alert_texts_foresee(c->id, c->message, c->details, err);
+    return kap_alert_texts_precheck(c->id, c->message, c->details, err);
 }
 
 const struct kap_node_type kap_node_alert = {
@@ -254,7 +254,7 @@ const struct kap_node_type kap_node_alert = {
     .init = init,
     .props = props,
     .check = check,
-    .foresee = foresee,
+    .precheck = precheck,
     .has_handlers = true,
     .run = &alert_run,
 };

@@ -70,7 +70,7 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
     ev->rule = s->compiled->rule;
     ev->replica = s->compiled->replica;
     /* A brought point has had an earlier entry on the other side of a partition, so this one does not show that its event is new. */
-    ev->is_of_entry = kap_pinned_time() != 0 && !kap_points_are_brought() && !kap_plan(kap_node_graph(n))->races;
+    ev->is_of_entry = kap_pinned_time() != 0 && !kap_points_are_resubmitted() && !kap_plan(kap_node_graph(n))->races;
     ev->batch_ns = p ? 0 : s->batch.begin.time_ns;
     ev->after_ns = ev->tells_changes ? v->after_ns : 0; /* else the previous event may have another source */
     ev->recoverable = !s->cfg->no_recoveries;

@@ -1,13 +1,13 @@
 /* What the files of the alert node share: alert.c has its definition, alert_run.c processes data, alert_open.c opens
  * and closes the node, alert_levels.c has the levels of groups, alert_ids.c the states of groups with several event
- * IDs, alert_events.c creates events, alert_pass.c emits data, alert_save.c has snapshots. */
+ * IDs, alert_events.c creates events, alert_emit.c emits data, alert_save.c has snapshots. */
 #ifndef KAP_STREAM_NODES_ALERT_IMPL_H
 #define KAP_STREAM_NODES_ALERT_IMPL_H
 
 #include "base/table.h"
 #include "lang/lambda/lambda.h"
 #include "stream/nodes/alert_texts.h"
-#include "stream/nodes/judged.h"
+#include "stream/nodes/eval_samples.h"
 #include "stream/runtime/util.h"
 
 #define LEVELS (KAP_LEVEL_CRITICAL + 1)
@@ -77,7 +77,7 @@ struct compiled { /* expressions and templates */
     const struct kap_sym *topic, *category, *rule; /* of events */
 };
 
-/* Windows above the node have begun without state, and are not full yet: see alert_doubt.c. */
+/* Windows above the node have begun without state, and are not full yet: see alert_warmup.c. */
 struct partial {
     int64_t span_ns;  /* that they need; 0: they are full */
     int64_t since_ns; /* they have the points from then on; INT64_MAX: they have none yet */
@@ -105,7 +105,7 @@ struct state {
     struct counting counting;
     struct known_id *ids; /* by the index of the group */
     uint32_t nids;        /* a power of two, or none */
-    struct kap_judged judged;
+    struct kap_eval_samples judged;
     char *anonymous;   /* topic of the inline handlers; NULL: none */
     bool opened;       /* the anonymous topic was opened */
     bool changes_only; /* stateChangesOnly, from the script or the configuration */
@@ -163,7 +163,7 @@ bool alert_keeps_level(const struct kap_graph_node *alert);
 /* alert_run.c */
 extern const struct kap_node_run alert_run;
 
-/* alert_needs.c; the first two are for kap_node_run */
+/* alert_fields.c; the first two are for kap_node_run */
 void alert_needs(const struct kap_graph_node *node, struct kap_columns *c);
 void alert_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx);
 /* Whether its level may depend on a field with the response of another system: see kap_node_run.response_field. */
@@ -217,7 +217,7 @@ void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, con
 bool alert_has_open(void *state, void *gs, struct kap_group *kg);
 bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in);
 
-/* alert_doubt.c */
+/* alert_warmup.c */
 /* True: the point has a lower `level` than the inherited one only because a node above does not know the past. */
 bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *g, const struct kap_point *p,
                        enum kap_level level);
@@ -276,7 +276,7 @@ struct kap_str alert_make_labels_id(struct state *s, const struct kap_alert_subj
 /* Gives the event of a point the fields and texts of a posted alert, and returns its data. */
 struct kap_row *alert_label_event(struct kap_event *ev, const struct kap_point *p);
 
-/* alert_pass.c */
+/* alert_emit.c */
 void alert_pass_point(struct kap_node *n, struct state *s, const struct kap_point *p, const struct kap_event *ev);
 void alert_pass_batch(struct kap_node *n, struct state *s, const struct kap_event *ev);
 

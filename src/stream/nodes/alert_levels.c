@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "stream/runtime/plan.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/services.h"
 
 /* Weights of changes in the history: from MIN_WEIGHT for the oldest to MAX_WEIGHT for the newest. */
@@ -186,7 +186,7 @@ void alert_group_open(struct kap_node *n, void *state, void *gs, struct kap_grou
 void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
     struct state *s = state;
-    kap_judged_forget(&s->judged, kg);
+    kap_eval_samples_forget(&s->judged, kg);
     struct known_id *known = s->nids ? &s->ids[kg->index & (s->nids - 1)] : NULL;
     if (known && known->group == kg)
         kap_alert_id_forget(n, &known->id);
@@ -209,16 +209,16 @@ void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_eve
     s->latest[(id >> 32) % LATEST_SLOTS] = (struct latest){ id, ev->time_ns, ev->duration_ns, ev->level, true };
 }
 
-static struct kap_alert_of alert_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
-                                    struct kap_str event_id)
+static struct kap_alert_lookup alert_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                                        struct kap_str event_id)
 {
-    return (struct kap_alert_of){ .anonymous = kap_str(s->anonymous ? s->anonymous : ""),
-                                  .named = s->cfg->topic,
-                                  .task = kap_node_task(n),
-                                  .run = kap_node_task_run(n),
-                                  .group = kap_group_id(kg),
-                                  .id = event_id,
-                                  .rule = s->compiled->rule };
+    return (struct kap_alert_lookup){ .anonymous = kap_str(s->anonymous ? s->anonymous : ""),
+                                      .named = s->cfg->topic,
+                                      .task = kap_node_task(n),
+                                      .run = kap_node_task_run(n),
+                                      .group = kap_group_id(kg),
+                                      .id = event_id,
+                                      .rule = s->compiled->rule };
 }
 
 /* The state of an ID in its topic. OK: there is none. */
@@ -226,7 +226,7 @@ static struct latest stored_of(struct kap_node *n, const struct state *s, const 
                                struct kap_str event_id)
 {
     const struct kap_services *sv = kap_node_services(n);
-    const struct kap_alert_of who = alert_of(n, s, kg, event_id);
+    const struct kap_alert_lookup who = alert_of(n, s, kg, event_id);
     struct kap_event_state st;
     if (!sv->alert_restore || !sv->alert_restore(sv->ctx, &who, &st))
         return (struct latest){ .time_ns = INT64_MIN };
@@ -260,13 +260,13 @@ bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_ale
 
 bool alert_replays(const struct kap_node *n)
 {
-    return n->shard->recovery != KAP_RECOVERY_NONE;
+    return n->instance->recovery != KAP_RECOVERY_NONE;
 }
 
 /* Requests are made again only while other members know which of them have a response. */
 bool alert_lacks_response(const struct kap_node *n, const struct state *s)
 {
-    return s->compiled->reads_response && n->shard->recovery != KAP_RECOVERY_MOVED;
+    return s->compiled->reads_response && n->instance->recovery != KAP_RECOVERY_MOVED;
 }
 
 /* The topic has only the latest event of an ID. It lacks the event that follows this one, and one with a later time. But a later
@@ -276,7 +276,7 @@ static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *
     const bool follows = v->after_ns == known->time_ns && v->previous == known->level;
     const bool is_same = v->time_ns == known->time_ns && v->level == known->level;
     return known->time_ns == INT64_MIN || (follows && !is_same) ||
-           (v->time_ns > known->time_ns && !n->shard->is_overtaken);
+           (v->time_ns > known->time_ns && !n->instance->is_overtaken);
 }
 
 enum replayed { MAY_BE_SENT, WAS_SENT, IS_NEW };
@@ -288,13 +288,13 @@ static bool has_entry(const struct kap_node *n)
     return kap_node_has_replicas(n) && !kap_plan(kap_node_graph(n))->waits;
 }
 
-static enum replayed compare_entries(const struct kap_shard *shard, struct latest stored)
+static enum replayed compare_entries(const struct kap_instance *instance, struct latest stored)
 {
     if (!stored.is_of_run || !stored.raised_ns)
         return MAY_BE_SENT;
-    if (shard->replay.position_ns < stored.raised_ns)
+    if (instance->replay.position_ns < stored.raised_ns)
         return WAS_SENT;
-    return shard->replay.is_entry_time && shard->replay.position_ns > stored.raised_ns ? IS_NEW : MAY_BE_SENT;
+    return instance->replay.is_entry_time && instance->replay.position_ns > stored.raised_ns ? IS_NEW : MAY_BE_SENT;
 }
 
 bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
@@ -304,16 +304,16 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
     const bool are_stored = kap_node_services(n)->alerts_are_stored;
     enum replayed place = MAY_BE_SENT;
     if (has_entry(n)) {
-        place = compare_entries(n->shard, stored_of(n, s, kg, ev->id));
-        ev->sequence = (uint64_t)n->shard->replay.position_ns;
+        place = compare_entries(n->instance, stored_of(n, s, kg, ev->id));
+        ev->sequence = (uint64_t)n->instance->replay.position_ns;
         ev->is_of_entry = place == IS_NEW; /* The log would drop it, as the output IDs of a new replica are too low. */
     }
-    if (n->shard->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
+    if (n->instance->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
         of->is_past_topic |= place == IS_NEW || (place == MAY_BE_SENT && is_unsent(n, v, &known));
     if (of->is_past_topic)
         return false;
     /* An old event that the topic lacks was lost. The next live message makes up for it. */
-    if (v->time_ns > known.time_ns && !(of->restored && n->shard->is_overtaken))
+    if (v->time_ns > known.time_ns && !(of->restored && n->instance->is_overtaken))
         of->event_level = known.level & 3U;
     if (of->is != ALERTED)
         return true;
@@ -328,7 +328,7 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
  * earlier time than the batch. */
 static bool began_before(const struct kap_node *n, const struct state *s, const struct latest *known, int64_t time_ns)
 {
-    if (s->batch.n && known->raised_ns == n->shard->tick_ns)
+    if (s->batch.n && known->raised_ns == n->instance->tick_ns)
         return known->duration_ns > 0;
     return known->time_ns >= time_ns && (uint64_t)known->duration_ns > (uint64_t)known->time_ns - (uint64_t)time_ns;
 }
@@ -344,7 +344,7 @@ static bool is_ahead(const struct kap_node *n, const struct state *s, const stru
     if (!of->restored && began_before(n, s, known, first_ns))
         return false;
     /* The other side of a partition has evaluated this window already. Its event may have the time of any point in it. */
-    const bool is_judged = kap_points_are_brought() && s->batch.n && s->batch.points[0]->time_ns <= known->time_ns;
+    const bool is_judged = kap_points_are_resubmitted() && s->batch.n && s->batch.points[0]->time_ns <= known->time_ns;
     if ((time_ns <= known->time_ns || is_judged) &&
         (kap_node_continues_replica(n) || (s->cfg->use_flapping && kap_node_has_replicas(n))))
         return true;
@@ -402,7 +402,7 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     const struct latest known = known_of(n, s, kg, id);
     if (of->is_past_topic)
         return true;
-    if (alert_replays(n) && (time_ns <= known.time_ns || (of->restored && n->shard->is_overtaken)))
+    if (alert_replays(n) && (time_ns <= known.time_ns || (of->restored && n->instance->is_overtaken)))
         return false;
     if (is_ahead(n, s, of, &known, time_ns) || has_same_alert(n, of, &known))
         return true;
@@ -518,7 +518,7 @@ bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_gr
     if (sv->alert_end_group && !s->cfg->from_labels) { /* A rule ends its alerts by points. */
         if (!s->compiled)
             alert_make_ready(n, s);
-        const struct kap_alert_of who = alert_of(n, s, kg, KAP_STR(""));
+        const struct kap_alert_lookup who = alert_of(n, s, kg, KAP_STR(""));
         sv->alert_end_group(sv->ctx, &who, last_ns);
     }
     kap_emit_delete_group(n, kg);

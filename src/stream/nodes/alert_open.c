@@ -62,7 +62,7 @@ static enum kap_status open_topic(struct kap_node *n, struct state *s, struct ka
 static void close_compiled(struct state *s)
 {
     struct compiled *c = KAP_STEAL(s->compiled);
-    kap_judged_close(&s->judged);
+    kap_eval_samples_close(&s->judged);
     if (!c)
         return;
     for (int l = 0; l < LEVELS; l++) {
@@ -111,8 +111,8 @@ static enum kap_status open_parts(struct kap_node *n, struct state *s, struct ka
 static void open_judged(struct kap_node *n, struct state *s)
 {
     if (!kap_node_services(n)->hurries) /* replays need no samples for GET /explain */
-        kap_judged_open(&s->judged, s->compiled->levels, kap_node_task(n), kap_node_graph(n));
-    kap_node_follow(n, kap_judged_follows(&s->judged));
+        kap_eval_samples_open(&s->judged, s->compiled->levels, kap_node_task(n), kap_node_graph(n));
+    kap_node_follow(n, kap_eval_samples_follows(&s->judged));
 }
 
 enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *err)

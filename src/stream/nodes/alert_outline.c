@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "lang/pipeline/bind.h"
-#include "stream/nodes/alert_needs.h"
+#include "stream/nodes/alert_fields.h"
 #include "stream/nodes/alert_texts.h"
 #include "stream/nodes/from.h"
 #include "stream/nodes/nodes.h"

@@ -1,7 +1,7 @@
 /* Processes points and batches. */
 #include "stream/nodes/alert_impl.h"
 
-#include "base/expect.h"
+#include "base/prefetch.h"
 #include "base/mem.h"
 #include "stream/runtime/rows.h"
 
@@ -18,9 +18,9 @@ static void note_judged(struct kap_node *n, struct state *s, const struct kap_po
 {
     struct kap_str id = KAP_STR("");
     const struct kap_alert_subject sub = { p->name, p->group, p->tags, p->fields, p->nfields };
-    if (kap_judged_knows(&s->judged, p->group) || alert_event_id(n, s, &sub, &id))
-        kap_judged_note(&s->judged, p, id, level, kap_node_steps(n));
-    kap_node_follow(n, kap_judged_follows(&s->judged));
+    if (kap_eval_samples_knows(&s->judged, p->group) || alert_event_id(n, s, &sub, &id))
+        kap_eval_samples_note(&s->judged, p, id, level, kap_node_steps(n));
+    kap_node_follow(n, kap_eval_samples_follows(&s->judged));
 }
 
 static bool counts(struct kap_node *n, struct state *s, const struct kap_point *p)
@@ -67,7 +67,7 @@ static bool lacks_past(struct kap_node *n, struct state *s, const struct group *
  * Another event would arrive after that one, and would hide the next change to its level. */
 static bool is_outdated(const struct group *g, int64_t time_ns)
 {
-    if (g->is == FINE || !kap_points_are_brought())
+    if (g->is == FINE || !kap_points_are_resubmitted())
         return false;
     return g->is == RECOVERED ? time_ns < g->last_ns : g->alerted->triggered && time_ns < g->alerted->last_ns;
 }
@@ -85,7 +85,7 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
         return;
     else if (g->is == ALERTED && g->alerted->is_inherited && alert_is_in_doubt(n, s, g, p, v.level))
         return;
-    if (kap_judged_wants(&s->judged, p))
+    if (kap_eval_samples_wants(&s->judged, p))
         note_judged(n, s, p, v.level);
     if (is_ignored)
         return;
@@ -124,7 +124,7 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
     struct state *s = state;
     struct group *g = gs;
     const struct kap_alert_subject sub = { p->name, p->group, p->tags, p->fields, p->nfields };
-    kap_expect_change(p->tags); /* an event will reference the tags, which other CPUs have read since */
+    kap_prefetch_for_write(p->tags); /* an event will reference the tags, which other CPUs have read since */
     if (__builtin_expect(!s->compiled, 0))
         alert_make_ready(n, s);
     if (is_skipped(n, s, &sub, p->time_ns) || !counts(n, s, p))
@@ -236,7 +236,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     judged.name = b->name;
     judged.group = b->group;
     judged.tags = b->group->tags;
-    if (kap_judged_wants(&s->judged, &judged))
+    if (kap_eval_samples_wants(&s->judged, &judged))
         note_judged(n, s, &judged, v.level);
     struct kap_str id;
     if (!alert_decide(n, s, g, &v, true) || !alert_event_id(n, s, &sub, &id))
@@ -260,11 +260,11 @@ static void end(struct kap_node *n, void *state, void *gs, const struct kap_batc
     kap_batch_clear(kap_node_groups(n), &s->batch);
 }
 
-static bool why(struct kap_node *n, const void *state, const struct kap_why *q, struct kap_why_values *values,
-                struct kap_json *j)
+static bool why(struct kap_node *n, const void *state, const struct kap_explanation *q,
+                struct kap_explanation_values *values, struct kap_json *j)
 {
     const struct state *s = state;
-    return s->compiled && kap_judged_why(&s->judged, q, values, j);
+    return s->compiled && kap_eval_samples_explain(&s->judged, q, values, j);
 }
 
 /* Functions such as sigma() in the conditions see the points of the past. */
@@ -283,7 +283,7 @@ static void learn(struct kap_node *n, void *state, void *gs, const struct kap_po
 }
 
 /* The topic has the level and the duration of an alert, but not the levels that decide on flapping. */
-static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     ret->has_history = ((const struct config *)node->config)->use_flapping;
 }

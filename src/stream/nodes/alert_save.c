@@ -2,7 +2,7 @@
 #include "stream/nodes/alert_impl.h"
 
 #include "base/mem.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/snapshot.h"
 
@@ -146,7 +146,7 @@ void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, 
     for (int l = KAP_LEVEL_INFO; l < LEVELS && s->compiled; l++)
         any = any || s->compiled->level_states[l] || s->compiled->reset_states[l];
     /* A new task without data needs no checkpoint, as it begins to wait again at its next start. */
-    const bool waits = s->partial.span_ns && (s->partial.is_saved || kap_counter_get(&n->shard->moves) > 0);
+    const bool waits = s->partial.span_ns && (s->partial.is_saved || kap_counter_get(&n->instance->moves) > 0);
     if (g || !(any || waits))
         return;
     struct kap_snap w = kap_snap_writer(out, waits ? SNAPSHOT_VERSION : PLAIN_VERSION);

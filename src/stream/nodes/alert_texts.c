@@ -3,7 +3,7 @@
 #include "alerts/state/details.h"
 #include "alerts/notify/link.h"
 #include "base/mem.h"
-#include "base/small.h"
+#include "base/small_alloc.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/util.h"
 
@@ -116,8 +116,8 @@ static enum kap_status try_template(const char *name, struct kap_str text, unsig
     return st;
 }
 
-enum kap_status kap_alert_texts_foresee(struct kap_str id, struct kap_str message, struct kap_str details,
-                                        struct kap_error *err)
+enum kap_status kap_alert_texts_precheck(struct kap_str id, struct kap_str message, struct kap_str details,
+                                         struct kap_error *err)
 {
     KAP_TRY(try_template("id", id, KAP_TEMPLATE_TEXT, ID_NAMES, err));
     KAP_TRY(try_template("message", message, KAP_TEMPLATE_TEXT, MESSAGE_NAMES, err));
@@ -232,7 +232,7 @@ static void find_names(struct kap_node *n, struct kap_alert_texts *t)
 }
 
 /* The number of earlier events with the same ID, time and level, so that each event has a unique key. There are few
- * slots; if a count was lost, src/protocol/delivery finds a free number. */
+ * slots; if a count was lost, src/protocol/replicated_log finds a free number. */
 static uint32_t count_same(struct kap_node *n, struct kap_alert_texts *t, const struct kap_event *ev)
 {
     uint64_t key = t->id_hash ^ ((uint64_t)ev->time_ns * UINT64_C(0x9e3779b97f4a7c15));

@@ -52,8 +52,8 @@ struct kap_alert_verdict {
 enum kap_status kap_alert_texts_open(struct kap_alert_texts *t, struct kap_str id, struct kap_str message,
                                      struct kap_str details, struct kap_error *err);
 /* Checks whether the templates use names that do not exist, as far as this can be found with empty data. */
-enum kap_status kap_alert_texts_foresee(struct kap_str id, struct kap_str message, struct kap_str details,
-                                        struct kap_error *err);
+enum kap_status kap_alert_texts_precheck(struct kap_str id, struct kap_str message, struct kap_str details,
+                                         struct kap_error *err);
 void kap_alert_texts_close(struct kap_alert_texts *t);
 
 /* False: the template failed, and the node has counted it. *ret is borrowed from `known` or the template. */

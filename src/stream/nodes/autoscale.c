@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "stream/runtime/delayed.h"
+#include "stream/runtime/delayed_messages.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
@@ -39,14 +39,14 @@ struct request { /* reads or sets the number of replicas */
     struct kap_node_job job;
     const struct kap_services *services;
     struct kap_arena *arena;
-    struct kap_scaled what;
+    struct kap_scale_target what;
     bool sets;
     int64_t copies;
     enum kap_status status;
     struct kap_error err;
 };
 
-static bool continue_point(struct kap_node *n, void *state, struct kap_waiting *m);
+static bool continue_point(struct kap_node *n, void *state, struct kap_delayed_message *m);
 
 /* ---- life ---- */
 
@@ -113,7 +113,7 @@ static struct scaled *scaled_named(struct state *s, struct kap_str name)
 }
 
 /* As messages name it. */
-static const char *show(struct kap_node *n, const struct kap_scaled *what)
+static const char *show(struct kap_node *n, const struct kap_scale_target *what)
 {
     struct kap_buf b = { 0 };
     if (what->kind.n)
@@ -124,7 +124,7 @@ static const char *show(struct kap_node *n, const struct kap_scaled *what)
     return text;
 }
 
-static enum kap_status name_it(const struct state *s, const struct kap_point *p, struct kap_scaled *ret,
+static enum kap_status name_it(const struct state *s, const struct kap_point *p, struct kap_scale_target *ret,
                                struct kap_error *err)
 {
     *ret = s->cfg->what;
@@ -187,7 +187,7 @@ static void free_request(struct kap_node_job *job)
 }
 
 /* `copies` NULL: it reads their number. */
-static struct kap_node_job *start_request(struct kap_node *n, struct state *s, const struct kap_scaled *what,
+static struct kap_node_job *start_request(struct kap_node *n, struct state *s, const struct kap_scale_target *what,
                                           const int64_t *copies)
 {
     struct request *r = KAP_NEW(struct request);
@@ -211,7 +211,7 @@ static void add_tag(struct kap_tag_buf *b, const struct kap_sym *key, struct kap
         kap_tag_buf_set(b, key, value);
 }
 
-static void emit(struct kap_node *n, struct state *s, const struct kap_point *p, const struct kap_scaled *what,
+static void emit(struct kap_node *n, struct state *s, const struct kap_point *p, const struct kap_scale_target *what,
                  int64_t before, int64_t now)
 {
     struct kap_field fields[] = { { .key = kap_sym_c("new"), .v = kap_value_i(now) },
@@ -246,10 +246,10 @@ static bool is_ours(struct kap_node *n)
 }
 
 /* Sets m->job if the point needs a request. */
-static enum kap_status scale(struct kap_node *n, struct state *s, struct kap_waiting *m, struct kap_error *err)
+static enum kap_status scale(struct kap_node *n, struct state *s, struct kap_delayed_message *m, struct kap_error *err)
 {
     const struct kap_point *p = m->point;
-    struct kap_scaled what;
+    struct kap_scale_target what;
     int64_t copies = 0;
     KAP_TRY(name_it(s, p, &what, err));
     struct scaled *x = scaled_named(s, what.name);
@@ -274,7 +274,7 @@ static enum kap_status scale(struct kap_node *n, struct state *s, struct kap_wai
 }
 
 static enum kap_status take_response(struct kap_node *n, struct state *s, const struct request *r,
-                                     struct kap_waiting *m, struct kap_error *err)
+                                     struct kap_delayed_message *m, struct kap_error *err)
 {
     kap_delayed_report_result(&s->backlog, r->status == KAP_OK ? NULL : r->err.msg);
     if (r->status != KAP_OK)
@@ -296,7 +296,7 @@ static enum kap_status take_response(struct kap_node *n, struct state *s, const 
     return KAP_OK;
 }
 
-static bool continue_point(struct kap_node *n, void *state, struct kap_waiting *m)
+static bool continue_point(struct kap_node *n, void *state, struct kap_delayed_message *m)
 {
     struct kap_node_job *done = KAP_STEAL(m->job);
     struct kap_error err;

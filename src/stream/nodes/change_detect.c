@@ -198,12 +198,12 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
-    return kap_query_foresee_state(node, ((const struct config *)node->config)->across_batches, err);
+    return kap_query_precheck_state(node, ((const struct config *)node->config)->across_batches, err);
 }
 
-static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     ret->points = kap_state_goes_on(node, ((const struct config *)node->config)->across_batches);
 }
@@ -234,6 +234,6 @@ const struct kap_node_type kap_node_change_detect = {
     .config_size = sizeof(struct config),
     .args = args,
     .props = props,
-    .foresee = foresee,
+    .precheck = precheck,
     .run = &run,
 };

@@ -22,7 +22,8 @@ static void emit(void *acc, const struct kap_reduce_config *c, struct kap_result
     kap_results_add(out, (struct kap_reduced){ .v = kap_value_i(((struct acc *)acc)->n) });
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, struct kap_results *out)
+static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                   struct kap_results *out)
 {
     kap_results_add(out, (struct kap_reduced){ .v = kap_value_i((int64_t)col->ring->n) });
 }

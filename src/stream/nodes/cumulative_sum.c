@@ -54,7 +54,7 @@ static void load(void *acc, struct kap_snap *r)
     a->v = kap_snap_get_value(r);
 }
 
-static void reach(const struct kap_reduce_config *c, struct kap_node_reach *ret)
+static void reach(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->unlimited = true;
 }

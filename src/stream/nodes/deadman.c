@@ -1,7 +1,7 @@
 /* deadman(threshold, interval, conditions..): an alert when a node emits no more than `threshold` points per interval.
  * Short for |stats(interval).align()|derivative('emitted').unit(interval).nonNegative()|alert().crit(..). */
 #include "base/duration.h"
-#include "stream/nodes/deadman_excuse.h"
+#include "stream/nodes/deadman_suspension.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/stats.h"
 #include "stream/runtime/util.h"

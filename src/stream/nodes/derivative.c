@@ -1,5 +1,5 @@
 #include "stream/runtime/columns.h"
-#include "stream/nodes/deadman_excuse.h"
+#include "stream/nodes/deadman_suspension.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
 #include "stream/nodes/state_tracking.h"
@@ -22,7 +22,7 @@ struct state {
     int64_t stats_ns; /* below a stats node: its interval; else 0 */
     bool goes_on;     /* below one: there was no pause before what was loaded */
     bool of_batches;
-    struct kap_excuse excuse;
+    struct kap_deadman_suspension excuse;
 };
 
 struct group {
@@ -60,7 +60,7 @@ static enum kap_status open_derivative(struct kap_node *n, void *state, struct k
 static void close_derivative(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    kap_excuse_end_problem(&s->excuse, n);
+    kap_deadman_suspension_end_problem(&s->excuse, n);
     kap_field_buf_done(&s->fields);
 }
 
@@ -127,7 +127,8 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
     double v;
     if (!rate_of_point(n, s, gs, p, &v))
         return;
-    if (s->excuse.interval_ns && kap_excuse_withholds_rate(&s->excuse, n, p->time_ns, v <= s->cfg->low_rate))
+    if (s->excuse.interval_ns &&
+        kap_deadman_suspension_withholds_rate(&s->excuse, n, p->time_ns, v <= s->cfg->low_rate))
         return;
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
     kap_field_buf_set(&s->fields, s->as, kap_value_f(v));
@@ -205,7 +206,8 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
     const struct group *g = gs;
     if (kg ? !g->has : ((const struct state *)state)->stats_ns == 0)
         return;
-    const int64_t refused_ns = kg ? 0 : kap_excuse_find_unreported(&((const struct state *)state)->excuse, n);
+    const int64_t refused_ns = kg ? 0
+                                  : kap_deadman_suspension_find_unreported(&((const struct state *)state)->excuse, n);
     struct kap_snap w = kap_snap_writer(out, refused_ns ? EXCUSED_VERSION : SNAPSHOT_VERSION);
     if (!kg) {
         kap_snap_i64(&w, kap_node_now(n));
@@ -283,15 +285,15 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->unit_ns <= 0)
         return kap_fail(err, KAP_EINVAL, "the unit must be positive");
-    return kap_query_foresee_state(node, c->across_batches, err);
+    return kap_query_precheck_state(node, c->across_batches, err);
 }
 
-static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     ret->points = kap_state_goes_on(node, ((const struct config *)node->config)->across_batches);
 }
@@ -330,6 +332,6 @@ const struct kap_node_type kap_node_derivative = {
     .init = init,
     .args = args,
     .props = props,
-    .foresee = foresee,
+    .precheck = precheck,
     .run = &run,
 };

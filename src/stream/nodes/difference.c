@@ -75,7 +75,7 @@ static const struct kap_reducer reducer = {
     .emit = emit,
     .save = save,
     .load = load,
-    .reach = kap_reach_one_point,
+    .reach = kap_lookback_one_point,
     .latest_ns = latest_ns,
 };
 

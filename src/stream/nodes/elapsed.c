@@ -76,7 +76,7 @@ static void load(void *acc, struct kap_snap *r)
 }
 
 /* Pauses may last longer; this is enough for most rules. */
-static void reach(const struct kap_reduce_config *c, struct kap_node_reach *ret)
+static void reach(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->ns = 3600 * INT64_C(1000000000);
 }

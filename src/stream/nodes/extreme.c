@@ -67,12 +67,14 @@ enum kap_reduce_choice kap_max_add(void *acc, const struct kap_reduce_config *c,
     return add(acc, true, v, p->time_ns);
 }
 
-static inline void take(struct kap_part *p, const struct kap_ring_span *span, uint32_t i, int64_t time_ns, uint64_t at)
+static inline void take(struct kap_sliding_part *p, const struct kap_ring_span *span, uint32_t i, int64_t time_ns,
+                        uint64_t at)
 {
-    *p = (struct kap_part){ .any = true, .at = at + i, .time_ns = time_ns, .v = span->v[i] };
+    *p = (struct kap_sliding_part){ .any = true, .at = at + i, .time_ns = time_ns, .v = span->v[i] };
 }
 
-static inline void scan(struct kap_part *p, bool max, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
+static inline void scan(struct kap_sliding_part *p, bool max, const struct kap_ring_span *span, enum kap_type type,
+                        uint64_t at)
 {
     for (uint32_t i = 0; i < span->n; i++) {
         bool maybe; /* the time decides only among equal values */
@@ -89,47 +91,48 @@ static inline void scan(struct kap_part *p, bool max, const struct kap_ring_span
     }
 }
 
-static inline void join(struct kap_part *p, bool max, const struct kap_part *later, enum kap_type type)
+static inline void join(struct kap_sliding_part *p, bool max, const struct kap_sliding_part *later, enum kap_type type)
 {
     if (type == KAP_INT ? better_i(max, later->v.i, later->time_ns, p->v.i, p->time_ns)
                         : better_f(max, later->v.f, later->time_ns, p->v.f, p->time_ns))
         *p = *later;
 }
 
-static void scan_min(struct kap_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
+static void scan_min(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
     scan(p, false, span, type, at);
 }
 
-static void scan_max(struct kap_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
+static void scan_max(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
     scan(p, true, span, type, at);
 }
 
-static void join_min(struct kap_part *p, const struct kap_part *later, enum kap_type type)
+static void join_min(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
     join(p, false, later, type);
 }
 
-static void join_max(struct kap_part *p, const struct kap_part *later, enum kap_type type)
+static void join_max(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
     join(p, true, later, type);
 }
 
-static bool pick(struct kap_extreme *a, const struct kap_part_ops *ops, const struct kap_column *col, size_t *ret)
+static bool pick(struct kap_extreme *a, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
+                 size_t *ret)
 {
-    const struct kap_part p = kap_sliding_aggregate(&a->sliding, ops, col);
+    const struct kap_sliding_part p = kap_sliding_aggregate(&a->sliding, ops, col);
     *ret = kap_sliding_index(col, p.at);
     return true;
 }
 
-bool kap_min_pick(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret)
+bool kap_min_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret)
 {
     static const struct kap_part_ops ops = { scan_min, join_min };
     return pick(acc, &ops, col, ret);
 }
 
-bool kap_max_pick(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret)
+bool kap_max_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret)
 {
     static const struct kap_part_ops ops = { scan_max, join_max };
     return pick(acc, &ops, col, ret);

@@ -20,7 +20,7 @@ enum kap_reduce_choice kap_min_add(void *acc, const struct kap_reduce_config *c,
                                    const struct kap_point *p);
 enum kap_reduce_choice kap_max_add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
                                    const struct kap_point *p);
-bool kap_min_pick(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret);
-bool kap_max_pick(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret);
+bool kap_min_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret);
+bool kap_max_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret);
 
 #endif

@@ -1,7 +1,7 @@
 #include "stream/nodes/from.h"
 
 #include "base/mem.h"
-#include "stream/nodes/cautions.h"
+#include "stream/nodes/missing_data_warnings.h"
 #include "stream/nodes/lateness.h"
 #include "stream/runtime/rows.h"
 #include "stream/runtime/series_times.h"

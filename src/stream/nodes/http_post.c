@@ -2,13 +2,13 @@
 #include <strings.h>
 
 #include "alerts/notify/httppost.h"
-#include "base/from_data.h"
+#include "base/escape_data.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "stream/nodes/nodes.h"
-#include "stream/runtime/delayed.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/delayed_messages.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/util.h"
 #include "lang/template/template.h"
 
@@ -37,8 +37,8 @@ struct group {
     struct kap_batch batch; /* that is arriving */
 };
 
-static size_t start_request(struct kap_node *n, void *state, struct kap_waiting *m);
-static bool finish_request(struct kap_node *n, void *state, struct kap_waiting *m);
+static size_t start_request(struct kap_node *n, void *state, struct kap_delayed_message *m);
+static bool finish_request(struct kap_node *n, void *state, struct kap_delayed_message *m);
 
 static void close_post(struct kap_node *n, void *state)
 {
@@ -219,7 +219,7 @@ static struct kap_node_job *copy_request(struct request *r, size_t *ret_bytes)
     return &copy->job;
 }
 
-static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row *row, struct kap_waiting *m)
+static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row *row, struct kap_delayed_message *m)
 {
     KAP_AUTO_BUF struct kap_buf url = { 0 }, body = { 0 }, name = { 0 };
     struct kap_error err;
@@ -254,10 +254,10 @@ static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row 
 /* A recovered point whose request may have been made gets no request and no status, but must not overtake the points that wait. */
 static bool is_past(const struct kap_node *n)
 {
-    return kap_node_is_replaying(n) && (n->shard->recovery != KAP_RECOVERY_MOVED || n->shard->replay.has_gap);
+    return kap_node_is_replaying(n) && (n->instance->recovery != KAP_RECOVERY_MOVED || n->instance->replay.has_gap);
 }
 
-static size_t start_request(struct kap_node *n, void *state, struct kap_waiting *m)
+static size_t start_request(struct kap_node *n, void *state, struct kap_delayed_message *m)
 {
     if (is_past(n))
         return 0;
@@ -297,7 +297,7 @@ static struct kap_point with_code(struct state *s, const struct kap_point *p, in
     return kap_point_with(p, &s->fields);
 }
 
-static bool finish_request(struct kap_node *n, void *state, struct kap_waiting *m)
+static bool finish_request(struct kap_node *n, void *state, struct kap_delayed_message *m)
 {
     struct state *s = state;
     const struct request *r = (const struct request *)(const void *)m->job;

@@ -1,5 +1,5 @@
 #include "base/mem.h"
-#include "base/receipt.h"
+#include "base/completion.h"
 #include "base/data/line.h"
 #include "base/lock.h"
 #include "stream/nodes/nodes.h"
@@ -20,7 +20,7 @@ enum { FLUSH_TIMER = 1, KEEP_TIMER };
 
 /* The result for the points, which another thread reports, also after the node has ended. */
 struct outlet {
-    struct kap_receipt receipt;
+    struct kap_completion receipt;
     kap_mutex lock;
     struct kap_node *node; /* NULL: it is closed */
     int64_t written, errors;
@@ -57,7 +57,7 @@ struct state {
 
 /* --- the outlet --- */
 
-static void told(struct kap_receipt *r, int64_t done, int64_t errors)
+static void told(struct kap_completion *r, int64_t done, int64_t errors)
 {
     struct outlet *o = (struct outlet *)(void *)r;
     kap_lock(&o->lock);
@@ -68,7 +68,7 @@ static void told(struct kap_receipt *r, int64_t done, int64_t errors)
     kap_unlock(&o->lock);
 }
 
-static void free_outlet(struct kap_receipt *r)
+static void free_outlet(struct kap_completion *r)
 {
     struct outlet *o = (struct outlet *)(void *)r;
     kap_mutex_destroy(&o->lock);
@@ -170,7 +170,7 @@ static void close_out(struct kap_node *n, void *state)
     kap_lock(&s->outlet->lock);
     s->outlet->node = NULL;
     kap_unlock(&s->outlet->lock);
-    kap_receipt_unref(&s->outlet->receipt);
+    kap_completion_unref(&s->outlet->receipt);
     for (size_t i = 0; i < s->ntargets; i++)
         kap_buf_done(&s->targets[i].lines);
     kap_free(s->targets);
@@ -364,7 +364,7 @@ static const struct kap_node_run run = {
     .counters = counters,
 };
 
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     static const char *const consistencies[] = { "", "any", "one", "quorum", "all" };
     const struct config *c = node->config;
@@ -393,7 +393,7 @@ const struct kap_node_type kap_node_influxdb_out = {
     .config_size = sizeof(struct config),
     .init = init,
     .props = props,
-    .foresee = foresee,
+    .precheck = precheck,
     .no_children = true,
     .run = &run,
 };

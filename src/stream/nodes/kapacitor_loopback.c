@@ -56,7 +56,7 @@ static void write_point(struct kap_node *n, struct state *s, const struct kap_po
     } else {
         q.tags = kap_tags_ref(p->tags);
     }
-    s->origin.cause_ns = kap_node_is_replaying(n) || kap_points_are_brought() ? 0 : kap_pinned_time();
+    s->origin.cause_ns = kap_node_is_replaying(n) || kap_points_are_resubmitted() ? 0 : kap_pinned_time();
     if (services->loopback(services->ctx, &q, &s->origin, &err) == KAP_OK)
         kap_node_count(n, POINTS_WRITTEN, 1);
     else

@@ -42,7 +42,8 @@ static void emit(void *acc, const struct kap_reduce_config *c, struct kap_result
     kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(sum / (double)a->n) });
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, struct kap_results *out)
+static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                   struct kap_results *out)
 {
     const double sum = kap_number(kap_sliding_sum(&((struct acc *)acc)->sliding, col));
     kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(sum / (double)col->ring->n) });

@@ -1,5 +1,5 @@
 #include "stream/nodes/nodes.h"
-#include "stream/nodes/order.h"
+#include "stream/nodes/quickselect.h"
 
 struct acc {
     struct kap_samples samples;
@@ -27,9 +27,10 @@ static void emit(void *acc, const struct kap_reduce_config *c, struct kap_result
     kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(m), .timed = timed, .time_ns = s->v[0].time_ns });
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, struct kap_results *out)
+static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                   struct kap_results *out)
 {
-    struct kap_order o;
+    struct kap_quickselect o;
     struct acc *a = acc;
     if (col->ring->n == 1) {
         kap_samples_fill(&a->samples, col);
@@ -37,11 +38,11 @@ static void column(void *acc, const struct kap_reduce_config *c, const struct ka
         kap_samples_done(&a->samples);
         return;
     }
-    kap_order_begin(&o, col);
-    const union kap_ring_cell hi = o.v[kap_order_index(&o, o.n / 2)];
+    kap_quickselect_begin(&o, col);
+    const union kap_ring_cell hi = o.v[kap_quickselect_index(&o, o.n / 2)];
     const struct kap_value v = { .type = o.type, .i = hi.i };
-    const double m = o.n % 2 ? kap_number(v) : middle(o.type, o.v[kap_order_index(&o, o.n / 2 - 1)], hi);
-    kap_order_done(&o);
+    const double m = o.n % 2 ? kap_number(v) : middle(o.type, o.v[kap_quickselect_index(&o, o.n / 2 - 1)], hi);
+    kap_quickselect_done(&o);
     kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(m) });
 }
 

@@ -45,7 +45,8 @@ static void emit(void *acc, const struct kap_reduce_config *c, struct kap_result
     kap_results_add(out, r);
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, struct kap_results *out)
+static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                   struct kap_results *out)
 {
     struct acc *a = acc;
     kap_samples_fill(&a->samples, col);

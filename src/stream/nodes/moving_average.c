@@ -117,7 +117,7 @@ static void load(void *acc, struct kap_snap *r)
     a->pos = r->bad ? 0 : (size_t)pos;
 }
 
-static void reach(const struct kap_reduce_config *c, struct kap_node_reach *ret)
+static void reach(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->points = c->n;
 }

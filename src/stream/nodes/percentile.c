@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
-#include "stream/nodes/order.h"
+#include "stream/nodes/quickselect.h"
 
 struct acc {
     struct kap_samples samples;
@@ -50,15 +50,15 @@ static bool choose(void *acc, const struct kap_reduce_config *c, size_t *ret)
     return true;
 }
 
-static bool pick(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret)
+static bool pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret)
 {
-    struct kap_order o;
+    struct kap_quickselect o;
     size_t rank;
     if (!rank_of(c, col->ring->n, &rank))
         return false;
-    kap_order_begin(&o, col);
-    *ret = kap_order_index(&o, rank);
-    kap_order_done(&o);
+    kap_quickselect_begin(&o, col);
+    *ret = kap_quickselect_index(&o, rank);
+    kap_quickselect_done(&o);
     return true;
 }
 

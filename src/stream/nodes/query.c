@@ -85,7 +85,7 @@ static enum kap_status check_sources(const struct kap_influxql *q, const struct 
     return g->ndbrps ? kap_query_check_dbrps(q, g->dbrps, g->ndbrps, err) : KAP_OK; /* else they are not known yet */
 }
 
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     struct kap_influxql *influxql;
     KAP_TRY(kap_query_parse(node->config, &influxql, err));
@@ -98,7 +98,7 @@ static enum kap_status foresee(const struct kap_graph_node *node, struct kap_err
     return st;
 }
 
-enum kap_status kap_query_foresee_state(const struct kap_graph_node *node, bool across_batches, struct kap_error *err)
+enum kap_status kap_query_precheck_state(const struct kap_graph_node *node, bool across_batches, struct kap_error *err)
 {
     const struct kap_graph_node *above = node;
     while (above->nparents == 1 && above->edge == KAP_EDGE_BATCH && above->type != &kap_node_query)
@@ -263,6 +263,6 @@ const struct kap_node_type kap_node_query = {
     .config_size = sizeof(struct kap_query),
     .args = args,
     .props = props,
-    .foresee = foresee,
+    .precheck = precheck,
     .run = &run,
 };

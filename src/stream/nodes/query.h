@@ -27,7 +27,7 @@ extern const struct kap_node_type kap_node_query;
 
 /* A warning for nodes whose state begins anew with each batch, where the batches are those of a query that covers no more
  * than the time since the one before. */
-enum kap_status kap_query_foresee_state(const struct kap_graph_node *node, bool across_batches, struct kap_error *err);
+enum kap_status kap_query_precheck_state(const struct kap_graph_node *node, bool across_batches, struct kap_error *err);
 /* "must define one of 'every' or 'cron'" and its like. */
 enum kap_status kap_query_check_schedule(int64_t every_ns, struct kap_str cron, struct kap_error *err);
 /* The InfluxQL with its dimensions and fill. Enabling a task checks in the reference's order: text, dimensions,

@@ -3,7 +3,7 @@
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
 
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct kap_query_flux *q = node->config;
     return kap_query_check_schedule(q->every_ns, q->cron, err);
@@ -75,6 +75,6 @@ const struct kap_node_type kap_node_query_flux = {
     .config_size = sizeof(struct kap_query_flux),
     .args = args,
     .props = props,
-    .foresee = foresee,
+    .precheck = precheck,
     .run = &run,
 };

@@ -1,6 +1,6 @@
 #include "stream/nodes/reduce.h"
 #include "base/mem.h"
-#include "stream/nodes/zero.h"
+#include "stream/nodes/empty_sum.h"
 #include "stream/runtime/columns.h"
 
 #include <math.h>
@@ -394,7 +394,7 @@ void kap_reduce_end(struct kap_node *n, void *state, void *gs, const struct kap_
 
 /* Begins a batch that comes as a column. False: it has to come point by point. */
 static bool begin_column(const struct kap_reduce_state *s, struct kap_reduce_group *g, const struct kap_batch_begin *b,
-                         const struct kap_column *col)
+                         const struct kap_reduce_column *col)
 {
     if (col->type == KAP_MISSING || !(s->r->column_accepts & KAP_ACCEPT(col->type)) ||
         (kap_ring_has_undefined(col->ring) && !s->r->takes_all))
@@ -414,7 +414,7 @@ bool kap_reduce_batch_ring(struct kap_node *n, void *state, void *gs, const stru
 {
     struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
-    const struct kap_column col = { ring, s->field, kap_ring_field_type(ring, s->field) };
+    const struct kap_reduce_column col = { ring, s->field, kap_ring_field_type(ring, s->field) };
     if ((!s->r->column && !s->r->pick_column) || !begin_column(s, g, b, &col))
         return false;
     s->results.n = 0;
@@ -434,7 +434,7 @@ bool kap_reduce_ring_value(struct kap_node *n, void *state, void *gs, const stru
 {
     struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
-    const struct kap_column col = { ring, s->field, kap_ring_field_type(ring, s->field) };
+    const struct kap_reduce_column col = { ring, s->field, kap_ring_field_type(ring, s->field) };
     if (!s->r->column || kap_node_graph(n)->edge != KAP_EDGE_STREAM || !begin_column(s, g, b, &col))
         return false;
     s->results.n = 0;
@@ -559,7 +559,7 @@ void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_co
 }
 
 /* On batches each one begins anew. */
-void kap_reduce_reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+void kap_reduce_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct kap_reduce_config *cfg = node->config;
     if (cfg->reducer->reach && node->parents[0]->edge == KAP_EDGE_STREAM)
@@ -627,7 +627,7 @@ enum kap_reduce_choice kap_samples_add(void *samples, const struct kap_reduce_co
     return KAP_REDUCE_PASS;
 }
 
-void kap_samples_fill(struct kap_samples *s, const struct kap_column *col)
+void kap_samples_fill(struct kap_samples *s, const struct kap_reduce_column *col)
 {
     s->n = 0;
     s->type = col->type;

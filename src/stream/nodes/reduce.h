@@ -51,7 +51,7 @@ enum kap_reduce_choice { KAP_REDUCE_PASS, KAP_REDUCE_CHOOSE }; /* CHOOSE: a sele
 #define KAP_ACCEPT_ALL (KAP_ACCEPT_NUMBERS | KAP_ACCEPT(KAP_STRING) | KAP_ACCEPT(KAP_BOOL))
 
 /* One field of a whole batch: every point has it, with one type that the function accepts. */
-struct kap_column {
+struct kap_reduce_column {
     const struct kap_ring *ring;
     const struct kap_sym *key;
     enum kap_type type;
@@ -79,12 +79,13 @@ struct kap_reducer {
     /* The same function over a whole column, with results that are equal to the last bit. It may keep data about a
      * window in the accumulator for the next one. NULL: point by point. `results` takes one result, or pick_column
      * returns the index of the chosen point (false: none). */
-    void (*column)(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, struct kap_results *out);
-    bool (*pick_column)(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret);
+    void (*column)(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                   struct kap_results *out);
+    bool (*pick_column)(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret);
     unsigned column_accepts; /* types, of those accepted, that the two can read */
     void (*done)(void *acc); /* frees what the accumulator holds */
     /* For transformations of a stream: see struct kap_node_run. */
-    void (*reach)(const struct kap_reduce_config *c, struct kap_node_reach *ret);
+    void (*reach)(const struct kap_reduce_config *c, struct kap_node_lookback *ret);
     int64_t (*latest_ns)(const void *acc);
     void (*save)(const void *acc, struct kap_snap *w);
     void (*load)(void *acc, struct kap_snap *r);
@@ -134,7 +135,7 @@ enum kap_status kap_reduce_load(struct kap_node *n, void *state, void *gs, struc
 /* Completes the columns of a window if its only child is a selector that passes other fields on. */
 void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_columns *c);
 void kap_reduce_needs(const struct kap_graph_node *node, struct kap_columns *c);
-void kap_reduce_reach(const struct kap_graph_node *node, struct kap_node_reach *ret);
+void kap_reduce_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret);
 int64_t kap_reduce_latest(const void *state, const void *gs);
 
 void kap_reduce_init(void *config, const struct kap_reducer *r);
@@ -154,7 +155,8 @@ extern const struct kap_prop kap_reduce_props[];
         .point = kap_reduce_point, .begin = kap_reduce_begin, .batch_point = kap_reduce_batch_point, \
         .end = kap_reduce_end, .batch_ring = kap_reduce_batch_ring, .ring_value = kap_reduce_ring_value, \
         .barrier = kap_reduce_barrier, .progress = kap_reduce_progress, .save = kap_reduce_save, \
-        .load = kap_reduce_load, .needs = kap_reduce_needs, .reach = kap_reduce_reach, .latest_ns = kap_reduce_latest, \
+        .load = kap_reduce_load, .needs = kap_reduce_needs, .reach = kap_reduce_lookback, \
+        .latest_ns = kap_reduce_latest, \
     }
 
 /* Defines kap_node_IDENT from `reducer` and `struct acc` of the file. */
@@ -180,7 +182,7 @@ extern const struct kap_prop kap_reduce_props[];
     }
 
 /* kap_reducer.reach of those that need the value before. */
-static inline void kap_reach_one_point(const struct kap_reduce_config *c, struct kap_node_reach *ret)
+static inline void kap_lookback_one_point(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->points = 1;
 }
@@ -207,7 +209,7 @@ void kap_samples_reset(void *samples, const struct kap_reduce_config *c, enum ka
 enum kap_reduce_choice kap_samples_add(void *samples, const struct kap_reduce_config *c, struct kap_value v,
                                        const struct kap_point *p);
 /* All values of a column; kap_samples_done() gives the memory back. */
-void kap_samples_fill(struct kap_samples *s, const struct kap_column *col);
+void kap_samples_fill(struct kap_samples *s, const struct kap_reduce_column *col);
 void kap_samples_to_floats(void *samples);
 void kap_samples_done(void *samples);
 void kap_samples_save(const void *samples, struct kap_snap *w);

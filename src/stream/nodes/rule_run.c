@@ -11,7 +11,7 @@
 #include "alerts/state/labels.h"
 #include "base/mem.h"
 #include "stream/nodes/rule_texts.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
@@ -32,7 +32,7 @@ struct state {
     struct kap_map *instances;    /* struct kap_rule_instance by its ID */
     struct response response;
     int64_t evaluated_ns;
-    int64_t doubt_until_ns; /* see kap_shard.doubt_until_ns */
+    int64_t doubt_until_ns; /* see kap_instance.doubt_until_ns */
     struct kap_field_buf fields;
 };
 
@@ -178,7 +178,7 @@ static void adopt_alert(void *node, const struct kap_event *ev, bool is_own)
         a = restore_instance(n, s, ev);
         (void)kap_map_put(s->instances, id, a);
     }
-    n->shard->wants_checkpoint |= !a->is_firing;
+    n->instance->wants_checkpoint |= !a->is_firing;
     a->is_firing = true;
 }
 
@@ -213,7 +213,7 @@ static bool keep_missing(struct kap_node *n, struct state *s, struct kap_rule_in
         return true;
     a->missing_ns = a->is_missing ? KAP_MIN(a->missing_ns, time_ns) : time_ns; /* The clock may have been set back. */
     const bool stays = a->is_firing && !has_lasted(a->missing_ns, time_ns, s->cfg->keep_firing_ns);
-    n->shard->wants_checkpoint |= !a->is_missing || !stays;
+    n->instance->wants_checkpoint |= !a->is_missing || !stays;
     a->is_missing = true;
     if (a->is_firing)
         emit_instance(n, s, a, stays);
@@ -241,7 +241,7 @@ static void keep_present(struct kap_node *n, struct state *s, struct kap_rule_in
     if (old && have_equal_annotations(a->point, old->point))
         a->updated_ns = old->updated_ns;
     a->is_firing = (old && old->is_firing) || has_lasted(a->active_ns, s->response.time_ns, s->cfg->for_ns);
-    n->shard->wants_checkpoint |= !old || old->is_missing || old->is_firing != a->is_firing;
+    n->instance->wants_checkpoint |= !old || old->is_missing || old->is_firing != a->is_firing;
     if (a->is_firing)
         emit_instance(n, s, a, true);
 }
@@ -275,8 +275,8 @@ static void end_response(struct kap_node *n, void *state, int64_t time_ns)
         begin_response(n, s, time_ns);
     if (time_ns < s->evaluated_ns) /* The clock was set back. */
         s->doubt_until_ns = 0;
-    n->shard->wants_checkpoint |= n->shard->doubt_until_ns > s->doubt_until_ns && kap_map_len(s->instances);
-    s->doubt_until_ns = KAP_MAX(s->doubt_until_ns, n->shard->doubt_until_ns);
+    n->instance->wants_checkpoint |= n->instance->doubt_until_ns > s->doubt_until_ns && kap_map_len(s->instances);
+    s->doubt_until_ns = KAP_MAX(s->doubt_until_ns, n->instance->doubt_until_ns);
     if (s->response.repeated)
         kap_node_error(n, NULL, "several samples give the same alert: %s", s->response.repeated);
     else if (s->response.series > get_limit(s))
@@ -349,7 +349,7 @@ static void close_rule(struct kap_node *n, void *state)
     kap_field_buf_done(&s->fields);
 }
 
-static void find_reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+static void find_reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct kap_rule_config *c = node->config;
     ret->ns = c->for_ns + KAP_MIN(c->keep_firing_ns, INT64_MAX - c->for_ns);

@@ -5,7 +5,7 @@
 #ifndef KAP_STREAM_NODES_SAME_TIME_H
 #define KAP_STREAM_NODES_SAME_TIME_H
 
-#include "stream/nodes/multi.h"
+#include "stream/nodes/parent_queue.h"
 
 struct kap_same_time {
     struct kap_message *v; /* points with their own times: first those of one multiple, then those of the next */

@@ -12,7 +12,7 @@ struct group {
     int64_t count;
 };
 
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->n <= 0 && c->duration_ns == 0)
@@ -22,7 +22,7 @@ static enum kap_status foresee(const struct kap_graph_node *node, struct kap_err
 
 static enum kap_status open_sample(struct kap_node *n, void *state, struct kap_error *err)
 {
-    return foresee(kap_node_graph(n), err);
+    return precheck(kap_node_graph(n), err);
 }
 
 static bool keep(struct kap_node *n, struct group *g, int64_t time_ns)
@@ -120,6 +120,6 @@ const struct kap_node_type kap_node_sample = {
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
     .args = args,
-    .foresee = foresee,
+    .precheck = precheck,
     .run = &run,
 };

@@ -65,18 +65,19 @@ static inline bool larger(union kap_ring_cell v, union kap_ring_cell than, enum 
     return type == KAP_INT ? v.i > than.i : v.f > than.f;
 }
 
-static inline bool better(bool last, const struct kap_part *v, const struct kap_part *than, enum kap_type type)
+static inline bool better(bool last, const struct kap_sliding_part *v, const struct kap_sliding_part *than,
+                          enum kap_type type)
 {
     if (v->time_ns == than->time_ns)
         return larger(v->v, than->v, type);
     return last ? v->time_ns > than->time_ns : v->time_ns < than->time_ns;
 }
 
-static inline void scan(struct kap_part *p, bool last, const struct kap_ring_span *span, enum kap_type type,
+static inline void scan(struct kap_sliding_part *p, bool last, const struct kap_ring_span *span, enum kap_type type,
                         uint64_t at)
 {
     for (uint32_t i = 0; i < span->n; i++) {
-        const struct kap_part v = {
+        const struct kap_sliding_part v = {
             .any = true, .at = at + i, .time_ns = kap_ring_span_time(span, i), .v = span->v[i]
         };
         if (!p->any || better(last, &v, p, type))
@@ -84,42 +85,42 @@ static inline void scan(struct kap_part *p, bool last, const struct kap_ring_spa
     }
 }
 
-static void scan_first(struct kap_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
+static void scan_first(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
     scan(p, false, span, type, at);
 }
 
-static void scan_last(struct kap_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
+static void scan_last(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
     scan(p, true, span, type, at);
 }
 
-static void join_first(struct kap_part *p, const struct kap_part *later, enum kap_type type)
+static void join_first(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
     if (better(false, later, p, type))
         *p = *later;
 }
 
-static void join_last(struct kap_part *p, const struct kap_part *later, enum kap_type type)
+static void join_last(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
     if (better(true, later, p, type))
         *p = *later;
 }
 
-static bool pick(struct kap_select *a, const struct kap_part_ops *ops, const struct kap_column *col, size_t *ret)
+static bool pick(struct kap_select *a, const struct kap_part_ops *ops, const struct kap_reduce_column *col, size_t *ret)
 {
-    const struct kap_part p = kap_sliding_aggregate(&a->sliding, ops, col);
+    const struct kap_sliding_part p = kap_sliding_aggregate(&a->sliding, ops, col);
     *ret = kap_sliding_index(col, p.at);
     return true;
 }
 
-bool kap_first_pick(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret)
+bool kap_first_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret)
 {
     static const struct kap_part_ops ops = { scan_first, join_first };
     return pick(acc, &ops, col, ret);
 }
 
-bool kap_last_pick(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret)
+bool kap_last_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret)
 {
     static const struct kap_part_ops ops = { scan_last, join_last };
     return pick(acc, &ops, col, ret);

@@ -22,7 +22,7 @@ enum kap_reduce_choice kap_select_take(struct kap_select *a, const struct kap_va
 int kap_select_cmp(const struct kap_select *a, const struct kap_value *v);
 
 /* Over a column of numbers: the point of the earliest or the latest time, of several the one with the largest value. */
-bool kap_first_pick(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret);
-bool kap_last_pick(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, size_t *ret);
+bool kap_first_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret);
+bool kap_last_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret);
 
 #endif

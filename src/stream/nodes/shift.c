@@ -8,7 +8,7 @@ struct config {
     int64_t shift_ns;
 };
 
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     if (((const struct config *)node->config)->shift_ns == 0)
         return kap_fail(err, KAP_EINVAL, "invalid shift value: must be non zero duration");
@@ -17,7 +17,7 @@ static enum kap_status foresee(const struct kap_graph_node *node, struct kap_err
 
 static enum kap_status open_shift(struct kap_node *n, void *state, struct kap_error *err)
 {
-    return foresee(kap_node_graph(n), err);
+    return precheck(kap_node_graph(n), err);
 }
 
 static int64_t shifted(struct kap_node *n, int64_t time_ns)
@@ -79,7 +79,7 @@ static void needs(const struct kap_graph_node *node, struct kap_columns *c)
 }
 
 /* Data are joined with others that are so much older or newer. */
-static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const int64_t shift_ns = ((const struct config *)node->config)->shift_ns;
     ret->ns = shift_ns == INT64_MIN ? INT64_MAX : llabs(shift_ns);
@@ -107,6 +107,6 @@ const struct kap_node_type kap_node_shift = {
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
     .args = args,
-    .foresee = foresee,
+    .precheck = precheck,
     .run = &run,
 };

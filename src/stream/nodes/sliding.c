@@ -9,7 +9,7 @@ static uint64_t first_chunk(const struct kap_ring *r)
     return r->chunks - (r->skip + r->n + KAP_RING_CHUNK - 1) / KAP_RING_CHUNK;
 }
 
-size_t kap_sliding_index(const struct kap_column *col, uint64_t at)
+size_t kap_sliding_index(const struct kap_reduce_column *col, uint64_t at)
 {
     return (size_t)(at - first_chunk(col->ring) * KAP_RING_CHUNK - col->ring->skip);
 }
@@ -20,25 +20,25 @@ void kap_sliding_done(struct kap_sliding *s)
     *s = (struct kap_sliding){ 0 };
 }
 
-static struct kap_part go_through(const struct kap_part_ops *ops, const struct kap_column *col)
+static struct kap_sliding_part go_through(const struct kap_part_ops *ops, const struct kap_reduce_column *col)
 {
-    struct kap_part all = { 0 };
+    struct kap_sliding_part all = { 0 };
     uint64_t at = first_chunk(col->ring) * KAP_RING_CHUNK;
     for (struct kap_ring_span span = { 0 }; kap_ring_next_span(col->ring, col->key, &span); at += KAP_RING_CHUNK)
         ops->scan(&all, &span, col->type, at + span.at);
     return all;
 }
 
-static struct kap_part part_of(const struct kap_part_ops *ops, const struct kap_column *col,
-                               const struct kap_ring_span *span, uint64_t chunk)
+static struct kap_sliding_part part_of(const struct kap_part_ops *ops, const struct kap_reduce_column *col,
+                                       const struct kap_ring_span *span, uint64_t chunk)
 {
-    struct kap_part p = { 0 };
+    struct kap_sliding_part p = { 0 };
     ops->scan(&p, span, col->type, chunk * KAP_RING_CHUNK + span->at);
     return p;
 }
 
-static void join(const struct kap_part_ops *ops, const struct kap_column *col, struct kap_part *p,
-                 const struct kap_part *later)
+static void join(const struct kap_part_ops *ops, const struct kap_reduce_column *col, struct kap_sliding_part *p,
+                 const struct kap_sliding_part *later)
 {
     if (!p->any)
         *p = *later;
@@ -47,7 +47,7 @@ static void join(const struct kap_part_ops *ops, const struct kap_column *col, s
 }
 
 /* All whole chunks, first to end - 1, become the front. */
-static void make_front(struct kap_sliding *s, const struct kap_part_ops *ops, const struct kap_column *col,
+static void make_front(struct kap_sliding *s, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
                        uint64_t first, uint64_t end)
 {
     const size_t n = (size_t)(end - first);
@@ -64,20 +64,21 @@ static void make_front(struct kap_sliding *s, const struct kap_part_ops *ops, co
     s->first = first;
     s->end = s->back_end = end;
     s->type = col->type;
-    s->back = (struct kap_part){ 0 };
+    s->back = (struct kap_sliding_part){ 0 };
     s->last = span;
 }
 
-static void grow_back(struct kap_sliding *s, const struct kap_part_ops *ops, const struct kap_column *col, uint64_t end)
+static void grow_back(struct kap_sliding *s, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
+                      uint64_t end)
 {
     while (s->back_end < end && kap_ring_next_span(col->ring, col->key, &s->last)) {
-        const struct kap_part p = part_of(ops, col, &s->last, s->back_end++);
+        const struct kap_sliding_part p = part_of(ops, col, &s->last, s->back_end++);
         join(ops, col, &s->back, &p);
     }
 }
 
-struct kap_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_part_ops *ops,
-                                      const struct kap_column *col)
+struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_part_ops *ops,
+                                              const struct kap_reduce_column *col)
 {
     const uint64_t first = first_chunk(col->ring), last = col->ring->chunks - 1;
     if (last - first < DIRECT_CHUNKS)
@@ -88,30 +89,30 @@ struct kap_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_pa
         grow_back(s, ops, col, last);
     struct kap_ring_span span = { 0 };
     (void)kap_ring_next_span(col->ring, col->key, &span);
-    struct kap_part all = part_of(ops, col, &span, first);
+    struct kap_sliding_part all = part_of(ops, col, &span, first);
     join(ops, col, &all, &s->front[first + 1 - s->first]);
     join(ops, col, &all, &s->back);
     span = s->last;
     if (kap_ring_next_span(col->ring, col->key, &span)) {
-        const struct kap_part p = part_of(ops, col, &span, last);
+        const struct kap_sliding_part p = part_of(ops, col, &span, last);
         join(ops, col, &all, &p);
     }
     return all;
 }
 
-static void scan_sum(struct kap_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
+static void scan_sum(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
     for (uint32_t i = 0; i < span->n; i++)
         p->v.i = kap_add_wrap(p->v.i, span->v[i].i);
     p->any = true;
 }
 
-static void join_sum(struct kap_part *p, const struct kap_part *later, enum kap_type type)
+static void join_sum(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
     p->v.i = kap_add_wrap(p->v.i, later->v.i);
 }
 
-struct kap_value kap_sliding_sum(struct kap_sliding *s, const struct kap_column *col)
+struct kap_value kap_sliding_sum(struct kap_sliding *s, const struct kap_reduce_column *col)
 {
     static const struct kap_part_ops ops = { scan_sum, join_sum };
     if (col->type == KAP_INT)

@@ -12,7 +12,7 @@
 
 #include "stream/nodes/reduce.h"
 
-struct kap_part {
+struct kap_sliding_part {
     bool any;
     uint64_t at; /* of a chosen point: its place in all that went through the ring */
     int64_t time_ns;
@@ -22,26 +22,26 @@ struct kap_part {
 struct kap_part_ops {
     /* Adds the points of a span, in order, exactly as the function does point by point; the first is at position
      * `at`. */
-    void (*scan)(struct kap_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at);
+    void (*scan)(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at);
     /* Adds the result of a later part. */
-    void (*join)(struct kap_part *p, const struct kap_part *later, enum kap_type type);
+    void (*join)(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type);
 };
 
 struct kap_sliding {
-    struct kap_part *front; /* front[i]: chunk first + i to the front's end */
+    struct kap_sliding_part *front; /* front[i]: chunk first + i to the front's end */
     size_t cap;
     uint64_t first, end, back_end; /* numbers of chunks */
     enum kap_type type;
-    struct kap_part back;      /* chunks end .. back_end - 1 */
-    struct kap_ring_span last; /* of chunk back_end - 1 */
+    struct kap_sliding_part back; /* chunks end .. back_end - 1 */
+    struct kap_ring_span last;    /* of chunk back_end - 1 */
 };
 
-struct kap_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_part_ops *ops,
-                                      const struct kap_column *col);
+struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_part_ops *ops,
+                                              const struct kap_reduce_column *col);
 /* The index in the column of the point at `at`. */
-size_t kap_sliding_index(const struct kap_column *col, uint64_t at);
+size_t kap_sliding_index(const struct kap_reduce_column *col, uint64_t at);
 /* The sum of a column of numbers, of its type: of integers from parts, of floats one after the other, from 0. */
-struct kap_value kap_sliding_sum(struct kap_sliding *s, const struct kap_column *col);
+struct kap_value kap_sliding_sum(struct kap_sliding *s, const struct kap_reduce_column *col);
 void kap_sliding_done(struct kap_sliding *s);
 
 #endif

@@ -57,7 +57,7 @@ static void emit(void *acc, const struct kap_reduce_config *c, struct kap_result
 }
 
 /* v: the smallest, w: the largest. */
-static void scan(struct kap_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
+static void scan(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
     struct acc a;
     reset(&a, NULL, type);
@@ -80,7 +80,7 @@ static void scan(struct kap_part *p, const struct kap_ring_span *span, enum kap_
     }
 }
 
-static void join(struct kap_part *p, const struct kap_part *later, enum kap_type type)
+static void join(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
     if (type == KAP_INT) {
         p->v.i = later->v.i < p->v.i ? later->v.i : p->v.i;
@@ -91,10 +91,11 @@ static void join(struct kap_part *p, const struct kap_part *later, enum kap_type
     }
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, struct kap_results *out)
+static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                   struct kap_results *out)
 {
     static const struct kap_part_ops ops = { scan, join };
-    const struct kap_part p = kap_sliding_aggregate(&((struct acc *)acc)->sliding, &ops, col);
+    const struct kap_sliding_part p = kap_sliding_aggregate(&((struct acc *)acc)->sliding, &ops, col);
     kap_results_add(out, (struct kap_reduced){ .v = col->type == KAP_INT ? kap_value_i(kap_sub_wrap(p.w.i, p.v.i))
                                                                          : kap_value_f(p.w.f - p.v.f) });
 }

@@ -26,6 +26,6 @@ const struct kap_node_type kap_node_state_count = {
     .init = init,
     .args = kap_tracking_args,
     .props = props,
-    .foresee = kap_tracking_foresee,
+    .precheck = kap_tracking_precheck,
     .run = &kap_tracking_run,
 };

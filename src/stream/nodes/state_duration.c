@@ -28,6 +28,6 @@ const struct kap_node_type kap_node_state_duration = {
     .init = init,
     .args = kap_tracking_args,
     .props = props,
-    .foresee = kap_tracking_foresee,
+    .precheck = kap_tracking_precheck,
     .run = &kap_tracking_run,
 };

@@ -2,7 +2,7 @@
 #include "stream/nodes/state_tracking.h"
 #include "stream/runtime/columns.h"
 #include "stream/nodes/query.h"
-#include "stream/runtime/reach.h"
+#include "stream/runtime/lookback.h"
 #include "stream/runtime/snapshot.h"
 
 enum { SNAPSHOT_VERSION = 3 }; /* 1 did not know which points were seen, 2 not those that came late */
@@ -198,12 +198,12 @@ static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx,
 
 /* A state may have lasted for any time. What matters is whether it has reached the values that conditions ask for. The margin
  * contains the first point of such a state. */
-static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct kap_tracking_config *cfg = node->config;
     if (!kap_state_goes_on(node, cfg->across_batches))
         return;
-    const double compared = kap_reach_compared(node, cfg->as);
+    const double compared = kap_lookback_compared(node, cfg->as);
     const int64_t needed = (int64_t)KAP_MIN(cfg->counts_points ? compared : compared * (double)cfg->unit_ns,
                                             COMPARED_MAX);
     ret->ns = cfg->counts_points ? TRACKED_NS : KAP_MAX(needed + KAP_MIN(needed, TRACKED_NS), TRACKED_NS);
@@ -216,12 +216,12 @@ static int64_t latest_ns(const void *state, const void *gs)
     return g->seen ? g->now.last_ns : INT64_MIN;
 }
 
-enum kap_status kap_tracking_foresee(const struct kap_graph_node *node, struct kap_error *err)
+enum kap_status kap_tracking_precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct kap_tracking_config *c = node->config;
     if (!c->counts_points && c->unit_ns <= 0)
         return kap_fail(err, KAP_EINVAL, "the unit must be positive");
-    return kap_query_foresee_state(node, c->across_batches, err);
+    return kap_query_precheck_state(node, c->across_batches, err);
 }
 
 enum kap_status kap_tracking_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,

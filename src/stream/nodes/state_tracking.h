@@ -25,7 +25,7 @@ static inline bool kap_state_goes_on(const struct kap_graph_node *node, bool acr
 }
 
 extern const struct kap_node_run kap_tracking_run;
-enum kap_status kap_tracking_foresee(const struct kap_graph_node *node, struct kap_error *err);
+enum kap_status kap_tracking_precheck(const struct kap_graph_node *node, struct kap_error *err);
 enum kap_status kap_tracking_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
                                   const struct kap_arg *args, size_t nargs, struct kap_error *err);
 

@@ -33,7 +33,7 @@ static void next_tick(struct kap_node *n)
     kap_node_set_timer(n, TICK, kap_time_truncate(kap_node_now(n), c->interval_ns) + c->interval_ns);
 }
 
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     if (((const struct config *)node->config)->interval_ns <= 0)
         return kap_fail(err, KAP_EINVAL, "stats node must have positive interval");
@@ -43,7 +43,7 @@ static enum kap_status foresee(const struct kap_graph_node *node, struct kap_err
 static enum kap_status open_stats(struct kap_node *n, void *state, struct kap_error *err)
 {
     const struct config *c = kap_node_config(n);
-    KAP_TRY(foresee(kap_node_graph(n), err));
+    KAP_TRY(precheck(kap_node_graph(n), err));
     kap_node_watch(n, c->source);
     next_tick(n);
     return KAP_OK;
@@ -241,7 +241,7 @@ static int64_t interval_ns(const struct kap_graph_node *node)
 
 /* The node learns the groups from the past, so that a deadman reports one that stopped just before. The points of the whole
  * stream are in one group. */
-static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct config *c = node->config;
     if (c->source->nparents == 0)
@@ -276,6 +276,6 @@ const struct kap_node_type kap_node_stats = {
     .config_size = sizeof(struct config),
     .props = props,
     .expand = expand,
-    .foresee = foresee,
+    .precheck = precheck,
     .run = &run,
 };

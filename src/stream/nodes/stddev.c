@@ -24,7 +24,8 @@ static void emit(void *acc, const struct kap_reduce_config *c, struct kap_result
 }
 
 /* The same over a column, where nothing has to be copied. */
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, struct kap_results *out)
+static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                   struct kap_results *out)
 {
     double mean = 0, variance = 0, n = 0;
     for (int pass = 0; pass < 2; pass++)

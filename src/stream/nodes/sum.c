@@ -33,7 +33,8 @@ static void emit(void *acc, const struct kap_reduce_config *c, struct kap_result
     kap_results_add(out, (struct kap_reduced){ .v = ((struct acc *)acc)->v });
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, struct kap_results *out)
+static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                   struct kap_results *out)
 {
     kap_results_add(out, (struct kap_reduced){ .v = kap_sliding_sum(&((struct acc *)acc)->sliding, col) });
 }

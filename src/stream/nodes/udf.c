@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "base/problems.h"
 #include "base/thread.h"
-#include "stream/runtime/agreed.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/agreed_outputs.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/udf/info.h"
 
@@ -475,7 +475,7 @@ static bool wake(struct kap_node *n, void *state)
 static void await_output(struct kap_node *n, struct state *s)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    const bool is_limited = n->shard->is_live && !works_on_snapshot(s);
+    const bool is_limited = n->instance->is_live && !works_on_snapshot(s);
     if (!s->gives_up_ns)
         s->gives_up_ns = now_ns + STOP_NS;
     if (is_limited && now_ns >= s->gives_up_ns) {
@@ -697,7 +697,7 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     return kap_snap_end(&r, err);
 }
 
-static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     ret->unlimited = true;
 }

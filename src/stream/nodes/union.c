@@ -11,7 +11,7 @@
 #include "stream/runtime/columns.h"
 #include "stream/runtime/plan.h"
 #include "stream/runtime/snapshot.h"
-#include "stream/runtime/surge.h"
+#include "stream/runtime/amplification.h"
 #include "stream/runtime/util.h"
 
 struct config {
@@ -52,8 +52,8 @@ struct state {
     int64_t idle_ns;          /* a source that is further behind the latest one is not waited for */
     struct kap_map *holders;  /* kap_group pointer -> struct holders; NULL: groups do not end */
     struct kap_map *below;    /* kap_group pointer -> number of struct holders with that `below` */
-    struct kap_surge surge;
-    struct kap_turns turns; /* of up to KAP_TURNS_PARENTS */
+    struct kap_amplification surge;
+    struct kap_union_order turns; /* of up to KAP_UNION_ORDER_PARENTS */
     bool draining;
 };
 
@@ -133,7 +133,7 @@ static void close_union(struct kap_node *n, void *state)
 {
     struct state *s = state;
     if (s->turns.nparents)
-        kap_turns_close(&s->turns);
+        kap_union_order_close(&s->turns);
     for (size_t i = 0; i < s->nsources; i++) {
         struct source *src = &s->sources[i];
         for (size_t k = 0; k < src->n; k++)
@@ -228,8 +228,8 @@ static enum kap_status open_union(struct kap_node *n, void *state, struct kap_er
         s->sources[i].rank = i ? i - 1 : s->nsources - 1;
         come_back(s, &s->sources[i]);
     }
-    if (s->nsources <= KAP_TURNS_PARENTS) {
-        kap_turns_open(&s->turns, n, s->nsources);
+    if (s->nsources <= KAP_UNION_ORDER_PARENTS) {
+        kap_union_order_open(&s->turns, n, s->nsources);
         s->turns.emit = emit_turn;
         s->turns.may_send = may_send;
         s->turns.ctx = s;
@@ -285,7 +285,7 @@ static void pass_time(const struct state *s, struct source *src)
 static void push(struct kap_node *n, struct state *state, struct source *s, struct kap_message m)
 {
     const int64_t time_ns = kap_message_time(&m);
-    if (!kap_surge_goes_on(n, &state->surge, time_ns)) {
+    if (!kap_amplification_goes_on(n, &state->surge, time_ns)) {
         kap_message_done(n, &m);
         return;
     }
@@ -321,7 +321,7 @@ static void emit_to(struct kap_node *n, struct state *s, struct source *src, int
         if (--src->n == 0)
             src->first = 0;
         if (s->turns.nparents)
-            kap_turns_take(&s->turns, src->rank, &m);
+            kap_union_order_take(&s->turns, src->rank, &m);
         else
             emit(n, s, (size_t)(src - s->sources), &m);
     }
@@ -347,7 +347,7 @@ static void release(struct kap_node *n, struct state *s, bool drain)
         emit_to(n, s, src, mark_ns);
     }
     if (s->turns.n && (drain || reached(s) > s->turns.time_ns))
-        kap_turns_pass(&s->turns);
+        kap_union_order_pass(&s->turns);
 }
 
 static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
@@ -393,14 +393,14 @@ static void progress(struct kap_node *n, void *state, void *gs, const struct kap
     come_back(s, src);
     release(n, s, false);
     if (s->turns.n && before_ns < s->turns.time_ns && src->passed_ns >= s->turns.time_ns)
-        kap_turns_recheck(&s->turns);
+        kap_union_order_recheck(&s->turns);
 }
 
 static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     struct state *s = state;
     release(n, s, false);
-    kap_turns_timer(&s->turns, now_ns);
+    kap_union_order_timer(&s->turns, now_ns);
 }
 
 /* It waits its turn behind what came before it. */
@@ -421,7 +421,7 @@ static void finish(struct kap_node *n, void *state, int in)
     if (++s->finished < s->nsources)
         return;
     if (s->turns.nparents)
-        kap_turns_pass(&s->turns);
+        kap_union_order_pass(&s->turns);
     s->draining = true;
     release(n, s, true);
 }
@@ -520,7 +520,7 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     if (r.version > 1)
         load_holders(n, s, &r);
     if (s->turns.nparents && kap_heap_peek(&s->waiting))
-        kap_turns_start_timer(&s->turns);
+        kap_union_order_start_timer(&s->turns);
     return kap_snap_end(&r, err);
 }
 

@@ -19,32 +19,32 @@ struct series { /* of one tag set */
     uint8_t parents[]; /* by rank: times without a message since the last one, and SHOWN */
 };
 
-struct kap_turns_keys {
+struct kap_union_order_keys {
     uint64_t v[KEYS_MAX];
     size_t n; /* KEYS_MAX: there may be any */
 };
 
-void kap_turns_open(struct kap_turns *t, struct kap_node *n, size_t nparents)
+void kap_union_order_open(struct kap_union_order *t, struct kap_node *n, size_t nparents)
 {
     t->node = n;
     t->nparents = nparents;
     t->time_ns = INT64_MIN;
-    t->keys = KAP_ARRAY(struct kap_turns_keys, nparents);
+    t->keys = KAP_ARRAY(struct kap_union_order_keys, nparents);
 }
 
-static size_t series_bytes(const struct kap_turns *t)
+static size_t series_bytes(const struct kap_union_order *t)
 {
     return sizeof(struct series) + t->nparents;
 }
 
-static void forget(struct kap_turns *t, struct series *s)
+static void forget(struct kap_union_order *t, struct series *s)
 {
     kap_table_remove(&t->series, s->hash, s);
     kap_free(s);
     kap_node_charge(t->node, -(int64_t)series_bytes(t));
 }
 
-void kap_turns_close(struct kap_turns *t)
+void kap_union_order_close(struct kap_union_order *t)
 {
     struct series *s;
     for (size_t i = 0; (s = kap_table_next(&t->series, &i));)
@@ -66,7 +66,7 @@ static uint64_t hash_keys(const struct kap_tags *tags)
     return hash;
 }
 
-static bool has_keys(const struct kap_turns_keys *k, uint64_t keys)
+static bool has_keys(const struct kap_union_order_keys *k, uint64_t keys)
 {
     for (size_t i = 0; i < k->n; i++)
         if (k->v[i] == keys)
@@ -74,7 +74,7 @@ static bool has_keys(const struct kap_turns_keys *k, uint64_t keys)
     return k->n == KEYS_MAX;
 }
 
-static void forget_old(struct kap_turns *t)
+static void forget_old(struct kap_union_order *t)
 {
     struct series *s;
     int64_t before_ns;
@@ -87,7 +87,7 @@ static void forget_old(struct kap_turns *t)
     t->swept = t->series.n;
 }
 
-static struct series *new_series(struct kap_turns *t, const struct kap_tags *tags)
+static struct series *new_series(struct kap_union_order *t, const struct kap_tags *tags)
 {
     if (t->series.n > 2 * t->swept + SWEEP_SERIES)
         forget_old(t);
@@ -100,7 +100,7 @@ static struct series *new_series(struct kap_turns *t, const struct kap_tags *tag
     return s;
 }
 
-static struct series *find_series(const struct kap_turns *t, const struct kap_tags *tags)
+static struct series *find_series(const struct kap_union_order *t, const struct kap_tags *tags)
 {
     struct series *s;
     for (size_t at = 0; (s = kap_table_match(&t->series, tags->hash, &at));)
@@ -110,7 +110,7 @@ static struct series *find_series(const struct kap_turns *t, const struct kap_ta
 }
 
 /* The series at the present time. */
-static struct series *series_of(struct kap_turns *t, const struct kap_tags *tags)
+static struct series *series_of(struct kap_union_order *t, const struct kap_tags *tags)
 {
     struct series *s = find_series(t, tags);
     if (!s)
@@ -124,7 +124,7 @@ static struct series *series_of(struct kap_turns *t, const struct kap_tags *tags
 /* ---- turns ---- */
 
 /* A parent of lower rank may have one as well. */
-static bool is_early(const struct kap_turns *t, const struct series *s, size_t rank)
+static bool is_early(const struct kap_union_order *t, const struct series *s, size_t rank)
 {
     for (size_t i = 0; i < rank; i++)
         if (s->parents[i] < MISSES_MAX && has_keys(&t->keys[i], s->keys) && t->may_send(t->ctx, i, t->time_ns))
@@ -132,15 +132,15 @@ static bool is_early(const struct kap_turns *t, const struct series *s, size_t r
     return false;
 }
 
-static void start_timer(struct kap_turns *t, int64_t due_ns)
+static void start_timer(struct kap_union_order *t, int64_t due_ns)
 {
     t->has_timer = true;
-    kap_node_set_timer(t->node, KAP_TURNS_TIMER, due_ns);
+    kap_node_set_timer(t->node, KAP_UNION_ORDER_TIMER, due_ns);
 }
 
 /* Sorted by rank; those of one rank in the order of their arrival. The first of each rank has the place of its last, so that the
  * search takes one step for each rank. */
-static void keep(struct kap_turns *t, struct series *s, size_t rank, const struct kap_message *m)
+static void keep(struct kap_union_order *t, struct series *s, size_t rank, const struct kap_message *m)
 {
     if (t->n == 0) {
         t->since_ns = kap_node_now(t->node);
@@ -151,18 +151,18 @@ static void keep(struct kap_turns *t, struct series *s, size_t rank, const struc
     const size_t place = t->n + 1;
     size_t *next = &s->first;
     while (*next && t->v[*next - 1].rank <= rank) {
-        struct kap_turn *first = &t->v[*next - 1];
+        struct kap_union_turn *first = &t->v[*next - 1];
         next = &t->v[first->last - 1].next;
         if (first->rank == rank)
             first->last = place;
     }
-    t->v[t->n++] = (struct kap_turn){ .m = *m, .rank = rank, .next = *next, .last = place };
+    t->v[t->n++] = (struct kap_union_turn){ .m = *m, .rank = rank, .next = *next, .last = place };
     *next = place;
 }
 
-static void emit_first(struct kap_turns *t, struct series *s)
+static void emit_first(struct kap_union_order *t, struct series *s)
 {
-    struct kap_turn *first = &t->v[s->first - 1];
+    struct kap_union_turn *first = &t->v[s->first - 1];
     struct kap_message m = first->m;
     first->m = (struct kap_message){ 0 };
     s->first = first->next;
@@ -172,7 +172,7 @@ static void emit_first(struct kap_turns *t, struct series *s)
     t->emit(t->node, t->ctx, first->rank, &m);
 }
 
-static void emit_ready(struct kap_turns *t, struct series *s)
+static void emit_ready(struct kap_union_order *t, struct series *s)
 {
     while (s->first && !is_early(t, s, t->v[s->first - 1].rank))
         emit_first(t, s);
@@ -183,14 +183,14 @@ static const struct kap_tags *tags_of(const struct kap_message *m)
     return m->kind == KAP_MESSAGE_POINT ? m->point->tags : m->batch->begin.group->tags;
 }
 
-void kap_turns_recheck(struct kap_turns *t)
+void kap_union_order_recheck(struct kap_union_order *t)
 {
     for (size_t i = 0; i < t->n; i++)
         if (t->v[i].m.kind != KAP_MESSAGE_NONE)
             emit_ready(t, series_of(t, tags_of(&t->v[i].m)));
 }
 
-void kap_turns_pass(struct kap_turns *t)
+void kap_union_order_pass(struct kap_union_order *t)
 {
     for (size_t i = 0; i < t->n; i++) {
         if (t->v[i].m.kind == KAP_MESSAGE_NONE)
@@ -202,32 +202,32 @@ void kap_turns_pass(struct kap_turns *t)
     t->n = 0;
 }
 
-void kap_turns_start_timer(struct kap_turns *t)
+void kap_union_order_start_timer(struct kap_union_order *t)
 {
     start_timer(t, kap_node_now(t->node) + WAIT_NS);
 }
 
-void kap_turns_timer(struct kap_turns *t, int64_t now_ns)
+void kap_union_order_timer(struct kap_union_order *t, int64_t now_ns)
 {
     t->has_timer = false;
     t->since_ns = KAP_MIN(t->since_ns, now_ns); /* the clock may have been set back */
     if (t->n && now_ns < t->since_ns + WAIT_NS)
         start_timer(t, t->since_ns + WAIT_NS);
     else
-        kap_turns_pass(t);
+        kap_union_order_pass(t);
 }
 
-void kap_turns_take(struct kap_turns *t, size_t rank, struct kap_message *m)
+void kap_union_order_take(struct kap_union_order *t, size_t rank, struct kap_message *m)
 {
     const int64_t time_ns = kap_message_time(m);
     const bool has_tags = m->kind == KAP_MESSAGE_POINT || m->kind == KAP_MESSAGE_BATCH;
     if (m->kind == KAP_MESSAGE_DELETE) {
-        kap_turns_pass(t);
+        kap_union_order_pass(t);
         struct series *ended = find_series(t, m->barrier.group->tags);
         if (ended)
             forget(t, ended);
     } else if (time_ns > t->time_ns || kap_was_ahead(t->node, t->time_ns, time_ns)) {
-        kap_turns_pass(t);
+        kap_union_order_pass(t);
         t->time_ns = time_ns;
     }
     if (!has_tags || time_ns != t->time_ns) { /* late ones do not wait */

@@ -69,7 +69,7 @@ static enum kap_status check_span(const struct config *c, struct kap_error *err)
     return KAP_OK;
 }
 
-static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->period_ns < 0 || c->every_ns < 0)
@@ -553,7 +553,7 @@ static int64_t span_ns(const struct kap_graph_node *node)
 }
 
 /* The next window covers the period before its end, which is still to come. */
-static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct config *c = node->config;
     ret->ns = c->fill_period ? plus(c->period_ns, c->every_ns) : c->period_ns;
@@ -702,6 +702,6 @@ const struct kap_node_type kap_node_window = {
     .args = args,
     .props = props,
     .check = check,
-    .foresee = foresee,
+    .precheck = precheck,
     .run = &run,
 };

@@ -1,4 +1,4 @@
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/timing.h"
 #include "stream/runtime/trace.h"
 
@@ -12,14 +12,14 @@ static inline void *state_of(struct kap_node *n, struct kap_group *g)
 {
     if (!n->grouped)
         return NULL;
-    if (g->index >= n->nby_index || !n->by_index[g->index] || n->shard->saving)
+    if (g->index >= n->nby_index || !n->by_index[g->index] || n->instance->saving)
         return kap_node_group_state(n, g);
     struct kap_group_state *gs = n->by_index[g->index];
     n->silences[g->index] = 0;
     return n->run->group_size ? gs->data : NULL;
 }
 
-void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, bool is_overtaken)
+void kap_instance_set_recovery(struct kap_instance *s, enum kap_recovery_phase phase, bool is_overtaken)
 {
     s->recovery = phase;
     s->is_overtaken = is_overtaken;
@@ -29,59 +29,60 @@ void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase, 
  * another replica, so no node may take them as sent. */
 static inline enum kap_on_past handling(const struct kap_node *n)
 {
-    const enum kap_recovery_phase phase = n->shard->recovery;
-    if (phase == KAP_RECOVERY_NONE || (n->run->recovers && !n->shard->continues_replica))
+    const enum kap_recovery_phase phase = n->instance->recovery;
+    if (phase == KAP_RECOVERY_NONE || (n->run->recovers && !n->instance->continues_replica))
         return KAP_PAST_RUNS;
     const bool repeats = phase == KAP_RECOVERY_MOVED ? n->run->may_repeat
                                                      : phase == KAP_RECOVERY_RECENT && n->run->is_idempotent;
-    return repeats && !n->shard->replay.has_gap ? KAP_PAST_RUNS : n->run->on_past;
+    return repeats && !n->instance->replay.has_gap ? KAP_PAST_RUNS : n->run->on_past;
 }
 
 /* A message that is watched may be timed, or followed, or both. */
-static struct kap_timed timed_begin(struct kap_shard *s)
+static struct kap_timed timed_begin(struct kap_instance *s)
 {
     return s->timing ? kap_timed_begin(s) : (struct kap_timed){ 0 };
 }
 
 static void timed_end(struct kap_node *n, struct kap_timed t)
 {
-    if (n->shard->timing)
+    if (n->instance->timing)
         kap_timed_end(n, t, 1);
 }
 
-static struct kap_step step_to(const struct kap_node *n, int in, const struct kap_point *p,
-                               const struct kap_batch_begin *b, const struct kap_ring *ring)
+static struct kap_message_cause step_to(const struct kap_node *n, int in, const struct kap_point *p,
+                                        const struct kap_batch_begin *b, const struct kap_ring *ring)
 {
-    return (struct kap_step){ n->shard->steps, (size_t)in < n->gn->nparents ? n->gn->parents[in] : NULL, p, b, ring };
+    return (struct kap_message_cause){ n->instance->steps, (size_t)in < n->gn->nparents ? n->gn->parents[in] : NULL, p,
+                                       b, ring };
 }
 
 /* One message to one node that has a function for it. */
 #define DELIVER(n, in, group, point, batch, ring, call_own) \
     do { \
         void *gs = state_of((n), (group)); \
-        if (!(n)->shard->watched) { \
+        if (!(n)->instance->watched) { \
             call_own; \
             break; \
         } \
         if (handling(n) != KAP_PAST_RUNS) \
             break; \
-        const struct kap_step step = step_to((n), (in), (point), (batch), (ring)); \
-        const struct kap_timed started = timed_begin((n)->shard); \
-        (n)->shard->steps = &step; \
+        const struct kap_message_cause step = step_to((n), (in), (point), (batch), (ring)); \
+        const struct kap_timed started = timed_begin((n)->instance); \
+        (n)->instance->steps = &step; \
         call_own; \
-        (n)->shard->steps = step.before; \
+        (n)->instance->steps = step.before; \
         timed_end((n), started); \
     } while (0)
 
 /* Apart, so that the way of the others is short. */
 static __attribute__((noinline)) void watched_point(struct kap_node *n, void *gs, const struct kap_point *p, int in)
 {
-    struct kap_shard *s = n->shard;
+    struct kap_instance *s = n->instance;
     if (handling(n) == KAP_PAST_PASSES)
         kap_emit_point(n, p);
     if (handling(n) != KAP_PAST_RUNS)
         return;
-    const struct kap_step step = step_to(n, in, p, NULL, NULL);
+    const struct kap_message_cause step = step_to(n, in, p, NULL, NULL);
     const struct kap_timed started = timed_begin(s);
     s->steps = &step;
     n->run->point(n, n->state, gs, p, in);
@@ -94,7 +95,7 @@ static inline void deliver_point(struct kap_node *n, const struct kap_point *p, 
     void *gs = state_of(n, p->group);
     if (!n->run->point)
         kap_emit_point(n, p);
-    else if (n->shard->watched)
+    else if (n->instance->watched)
         watched_point(n, gs, p, in);
     else
         n->run->point(n, n->state, gs, p, in);
@@ -139,7 +140,7 @@ static void deliver_barrier(struct kap_node *n, const struct kap_barrier *b, int
 
 static void deliver_delete_group(struct kap_node *n, struct kap_group *g, int in)
 {
-    if (n->shard->saving && n->grouped && kap_node_has_group(n, g))
+    if (n->instance->saving && n->grouped && kap_node_has_group(n, g))
         (void)kap_node_group_state(n, g);
     bool gone = true;
     if (!n->run->delete_group)
@@ -268,7 +269,7 @@ static struct kap_point ring_point(const struct kap_batch_begin *b)
     return (struct kap_point){ .db = kap_sym_empty, .rp = kap_sym_empty, .name = b->name, .group = b->group };
 }
 
-static void deliver_ring(struct kap_out *out, const struct kap_batch_begin *b, const struct kap_ring *ring,
+static void deliver_ring(struct kap_out_edge *out, const struct kap_batch_begin *b, const struct kap_ring *ring,
                          struct kap_field_buf *scratch)
 {
     struct kap_node *n = out->to;
@@ -304,13 +305,13 @@ void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const st
     kap_emit_end(n, b);
 }
 
-static void enter(struct kap_shard *s)
+static void enter(struct kap_instance *s)
 {
     kap_counter_add(&s->moves, 1);
     kap_timing_begin(s, 1);
 }
 
-static void leave(struct kap_shard *s)
+static void leave(struct kap_instance *s)
 {
     if (s->trace)
         kap_trace_leave(s->trace);
@@ -319,7 +320,7 @@ static void leave(struct kap_shard *s)
     kap_arena_reset(s->scratch);
 }
 
-void kap_shard_point(struct kap_shard *s, struct kap_node *to, const struct kap_point *p)
+void kap_instance_point(struct kap_instance *s, struct kap_node *to, const struct kap_point *p)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     enter(s);
@@ -331,7 +332,7 @@ void kap_shard_point(struct kap_shard *s, struct kap_node *to, const struct kap_
     leave(s);
 }
 
-void kap_shard_batch(struct kap_shard *s, struct kap_node *to, const struct kap_batch *b)
+void kap_instance_batch(struct kap_instance *s, struct kap_node *to, const struct kap_batch *b)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     enter(s);
@@ -350,7 +351,7 @@ void kap_shard_batch(struct kap_shard *s, struct kap_node *to, const struct kap_
     leave(s);
 }
 
-void kap_shard_block(struct kap_shard *s, struct kap_node *to, const struct kap_block *b)
+void kap_instance_block(struct kap_instance *s, struct kap_node *to, const struct kap_block *b)
 {
     const struct kap_sym **names = KAP_ARRAY(const struct kap_sym *, b->tags->n + 1);
     for (uint32_t i = 0; i < b->tags->n; i++)
@@ -364,7 +365,7 @@ void kap_shard_block(struct kap_shard *s, struct kap_node *to, const struct kap_
         batch.points[i] = &b->points[i];
     }
     if (kap_node_admit_group(to, g))
-        kap_shard_batch(s, to, &batch);
+        kap_instance_batch(s, to, &batch);
     else
         s->doubt_until_ns = KAP_MAX(s->doubt_until_ns, b->time_ns);
     for (size_t i = 0; i < b->n; i++)
@@ -374,14 +375,14 @@ void kap_shard_block(struct kap_shard *s, struct kap_node *to, const struct kap_
     kap_free((void *)names);
 }
 
-void kap_shard_barrier(struct kap_shard *s, struct kap_node *to, const struct kap_barrier *b)
+void kap_instance_barrier(struct kap_instance *s, struct kap_node *to, const struct kap_barrier *b)
 {
     enter(s);
     deliver_barrier(to, b, 0);
     leave(s);
 }
 
-static void deliver_answered(struct kap_shard *s, struct kap_node *n, int64_t time_ns)
+static void deliver_answered(struct kap_instance *s, struct kap_node *n, int64_t time_ns)
 {
     if (!n->run->answered)
         return;
@@ -390,7 +391,7 @@ static void deliver_answered(struct kap_shard *s, struct kap_node *n, int64_t ti
     leave(s);
 }
 
-void kap_shard_answered(struct kap_shard *s, struct kap_node *query, int64_t time_ns)
+void kap_instance_answered(struct kap_instance *s, struct kap_node *query, int64_t time_ns)
 {
     kap_counter_add(&query->answers, 1);
     deliver_answered(s, query, time_ns);
@@ -399,14 +400,14 @@ void kap_shard_answered(struct kap_shard *s, struct kap_node *query, int64_t tim
     s->doubt_until_ns = 0;
 }
 
-void kap_shard_progress(struct kap_shard *s, struct kap_node *from, const struct kap_progress *p)
+void kap_instance_progress(struct kap_instance *s, struct kap_node *from, const struct kap_progress *p)
 {
     enter(s);
     kap_emit_progress(from, p);
     leave(s);
 }
 
-void kap_shard_delete_group(struct kap_shard *s, struct kap_node *to, struct kap_group *g)
+void kap_instance_delete_group(struct kap_instance *s, struct kap_node *to, struct kap_group *g)
 {
     enter(s);
     kap_group_ref(g); /* the last node that closes the group must not free it while others use it */
@@ -415,7 +416,7 @@ void kap_shard_delete_group(struct kap_shard *s, struct kap_node *to, struct kap
     leave(s);
 }
 
-void kap_shard_end_group(struct kap_shard *s, struct kap_node *to, struct kap_group *g)
+void kap_instance_end_group(struct kap_instance *s, struct kap_node *to, struct kap_group *g)
 {
     enter(s);
     kap_group_ref(g);
@@ -435,7 +436,7 @@ static void finish_node(struct kap_node *n, int in)
         finish_node(n->out[i].to, n->out[i].in);
 }
 
-void kap_shard_finish(struct kap_shard *s)
+void kap_instance_finish(struct kap_instance *s)
 {
     for (size_t i = 0; i < s->n; i++)
         if (s->nodes[i].gn->nparents == 0)
@@ -443,7 +444,7 @@ void kap_shard_finish(struct kap_shard *s)
     leave(s);
 }
 
-void kap_shard_settle(struct kap_shard *s)
+void kap_instance_settle(struct kap_instance *s)
 {
     for (size_t i = 0; i < s->n; i++) /* parents before children */
         if (s->nodes[i].run->settle)

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/pool.h"
 #include "base/problems.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 #include <assert.h>
 
@@ -188,7 +188,7 @@ static bool activate_queue(struct kap_jobs *q)
 
 void kap_jobs_add(struct kap_jobs *q, struct kap_node_job *job)
 {
-    if (!q->node->shard->is_live) {
+    if (!q->node->instance->is_live) {
         job->refs = 1;
         job->is_done = job->run(job, &q->cancel);
         return;
@@ -205,7 +205,7 @@ void kap_jobs_add(struct kap_jobs *q, struct kap_node_job *job)
 
 void kap_jobs_report_failure(struct kap_jobs *q, const char *why)
 {
-    if (!q->node->shard->is_live || (!why && !q->is_failing))
+    if (!q->node->instance->is_live || (!why && !q->is_failing))
         return;
     kap_lock(&lock);
     q->to->failing -= q->is_failing;

@@ -1,10 +1,10 @@
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/trace.h"
 
 #include "base/activity.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/small.h"
+#include "base/small_alloc.h"
 #include "base/data/line.h"
 
 #include <stdatomic.h>
@@ -29,52 +29,52 @@ const char *kap_node_name(const struct kap_node *n)
 
 struct kap_str kap_node_task(const struct kap_node *n)
 {
-    return n->shard->task;
+    return n->instance->task;
 }
 
 bool kap_node_is_replaying(const struct kap_node *n)
 {
-    return n->shard->recovery != KAP_RECOVERY_NONE;
+    return n->instance->recovery != KAP_RECOVERY_NONE;
 }
 
 bool kap_node_recovers(const struct kap_node *n)
 {
-    return kap_node_is_replaying(n) || n->shard->overlaps;
+    return kap_node_is_replaying(n) || n->instance->overlaps;
 }
 
 bool kap_node_gets_input_since(const struct kap_node *n, int64_t time_ns)
 {
-    const int64_t after_ns = n->shard->complete_after_ns;
+    const int64_t after_ns = n->instance->complete_after_ns;
     return after_ns && time_ns >= after_ns;
 }
 
 bool kap_node_has_replicas(const struct kap_node *n)
 {
-    return n->shard->has_replicas;
+    return n->instance->has_replicas;
 }
 
 bool kap_node_continues_replica(const struct kap_node *n)
 {
-    return n->shard->continues_replica;
+    return n->instance->continues_replica;
 }
 
 struct kap_str kap_node_task_run(const struct kap_node *n)
 {
-    return n->shard->run.p ? n->shard->run : KAP_STR("");
+    return n->instance->run.p ? n->instance->run : KAP_STR("");
 }
 
 const struct kap_services *kap_node_services(const struct kap_node *n)
 {
-    return n->shard->services;
+    return n->instance->services;
 }
 
 struct kap_groups *kap_node_groups(const struct kap_node *n)
 {
-    return n->shard->groups;
+    return n->instance->groups;
 }
 
 static _Thread_local int64_t pinned_ns;
-static _Thread_local bool are_brought;
+static _Thread_local bool are_resubmitted;
 
 int64_t kap_pin_time(int64_t time_ns)
 {
@@ -88,35 +88,35 @@ int64_t kap_pinned_time(void)
     return pinned_ns;
 }
 
-void kap_pin_entry(int64_t time_ns, bool is_brought)
+void kap_pin_entry(int64_t time_ns, bool is_resubmitted)
 {
     pinned_ns = time_ns;
-    are_brought = is_brought;
+    are_resubmitted = is_resubmitted;
 }
 
-bool kap_points_are_brought(void)
+bool kap_points_are_resubmitted(void)
 {
-    return are_brought;
+    return are_resubmitted;
 }
 
 int64_t kap_node_now(const struct kap_node *n)
 {
-    return kap_clock_wall(n->shard->services->clock);
+    return kap_clock_wall(n->instance->services->clock);
 }
 
 bool kap_node_is_in_query(const struct kap_node *n)
 {
-    return n->shard->tick_ns != 0;
+    return n->instance->tick_ns != 0;
 }
 
 int64_t kap_node_input_time(const struct kap_node *n)
 {
-    return n->shard->tick_ns ? n->shard->tick_ns : kap_node_now(n);
+    return n->instance->tick_ns ? n->instance->tick_ns : kap_node_now(n);
 }
 
 struct kap_arena *kap_node_scratch(struct kap_node *n)
 {
-    return n->shard->scratch;
+    return n->instance->scratch;
 }
 
 static size_t group_state_bytes(const struct kap_node *n)
@@ -127,7 +127,7 @@ static size_t group_state_bytes(const struct kap_node *n)
 /* Closes the holes that forgotten groups left, once they are the larger part. */
 static void pack_order(struct kap_node *n)
 {
-    if (n->holes < 16 || n->holes * 2 < n->norder || n->shard->saving)
+    if (n->holes < 16 || n->holes * 2 < n->norder || n->instance->saving)
         return;
     uint32_t to = 0;
     for (uint32_t i = 0; i < n->norder; i++) {
@@ -152,7 +152,7 @@ static bool ends_groups(const struct kap_graph_node *node)
 }
 
 /* Each node is looked at once, however many ways lead to it. */
-static bool above_has_group(struct kap_shard *s, const struct kap_graph_node *node, const struct kap_group *g)
+static bool above_has_group(struct kap_instance *s, const struct kap_graph_node *node, const struct kap_group *g)
 {
     struct kap_node *n = &s->nodes[node->index];
     if (n->search == s->searches)
@@ -166,8 +166,8 @@ static bool above_has_group(struct kap_shard *s, const struct kap_graph_node *no
 
 bool kap_node_group_may_come(const struct kap_node *n, const struct kap_graph_node *parent, const struct kap_group *g)
 {
-    n->shard->searches++;
-    return above_has_group(n->shard, parent, g);
+    n->instance->searches++;
+    return above_has_group(n->instance, parent, g);
 }
 
 void *kap_node_find_state(const struct kap_node *n, const struct kap_group *g)
@@ -180,7 +180,7 @@ void *kap_node_find_state(const struct kap_node *n, const struct kap_group *g)
 const void *kap_node_find_state_above(const struct kap_node *n, const struct kap_graph_node *above,
                                       const struct kap_group *g)
 {
-    return kap_node_find_state(&n->shard->nodes[above->index], g);
+    return kap_node_find_state(&n->instance->nodes[above->index], g);
 }
 
 void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
@@ -200,7 +200,7 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
         gs = kap_small_calloc(group_state_bytes(n));
         gs->group = kap_group_ref(g);
         gs->order = n->norder;
-        gs->saved = n->shard->saves;
+        gs->saved = n->instance->saves;
         KAP_GROW(n->order, n->cap_order, n->norder + 1);
         n->order[n->norder++] = g->index + 1;
         n->by_index[g->index] = gs;
@@ -209,7 +209,7 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
         if (n->run->group_open)
             n->run->group_open(n, n->state, n->run->group_size ? gs->data : NULL, g);
     }
-    if (n->shard->saving)
+    if (n->instance->saving)
         kap_saving_touch(n, gs);
     n->silences[g->index] = 0;
     return n->run->group_size ? gs->data : NULL;
@@ -220,7 +220,7 @@ void kap_node_forget_group(struct kap_node *n, struct kap_group *g)
     if (!kap_node_has_group(n, g))
         return;
     struct kap_group_state *gs = n->by_index[g->index];
-    if (n->shard->saving)
+    if (n->instance->saving)
         kap_saving_touch(n, gs);
     if (n->run->group_close)
         n->run->group_close(n, n->state, n->run->group_size ? gs->data : NULL, g);
@@ -229,7 +229,7 @@ void kap_node_forget_group(struct kap_node *n, struct kap_group *g)
     n->holes++;
     kap_counter_add(&n->cardinality, -1);
     kap_node_charge(n, -(int64_t)group_state_bytes(n));
-    kap_group_unref(n->shard->groups, gs->group);
+    kap_group_unref(n->instance->groups, gs->group);
     kap_small_free(gs);
 }
 
@@ -281,7 +281,7 @@ void kap_node_note_late(struct kap_node *n, const char *why)
 }
 
 /* The point that is being worked off, as a line that could be written again; a long one is cut. */
-static void point_text(const struct kap_shard *s, struct kap_buf *b)
+static void point_text(const struct kap_instance *s, struct kap_buf *b)
 {
     if (!s->entering)
         return;
@@ -300,9 +300,9 @@ void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *f
     kap_counter_add(&n->errors, 1);
     struct kap_node_reason *reason = reason_of(n, KAP_REASONS_ERRORS, fmt);
     reason->count++;
-    const bool told = !n->gn->quiet && !n->shard->silent && !kap_node_recovers(n) && kap_log_enabled(KAP_LOG_ERROR) &&
-                      kap_log_may(&n->told, kap_node_now(n), &missed);
-    const bool traced = n->shard->trace != NULL;
+    const bool told = !n->gn->quiet && !n->instance->silent && !kap_node_recovers(n) &&
+                      kap_log_enabled(KAP_LOG_ERROR) && kap_log_may(&n->told, kap_node_now(n), &missed);
+    const bool traced = n->instance->trace != NULL;
     if (reason->text && !told && !traced) /* one text of a kind is enough, they cost more than all else here */
         return;
     char text[512];
@@ -313,12 +313,12 @@ void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *f
     kap_free(reason->text);
     reason->text = kap_strdup(text);
     if (traced)
-        kap_trace_error(n->shard->trace, n, text);
+        kap_trace_error(n->instance->trace, n, text);
     if (!told)
         return;
     KAP_AUTO_BUF struct kap_buf point = { 0 };
-    point_text(n->shard, &point);
-    struct kap_kv kvs[8] = { kap_kv_n("task", n->shard->task), kap_kv_s("node", n->gn->name) };
+    point_text(n->instance, &point);
+    struct kap_kv kvs[8] = { kap_kv_n("task", n->instance->task), kap_kv_s("node", n->gn->name) };
     size_t k = 2;
     if (g)
         kvs[k++] = kap_kv_n("group", kap_group_id(g));
@@ -332,18 +332,18 @@ void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *f
 
 void kap_node_follow(struct kap_node *n, bool on)
 {
-    n->shard->follows = on;
+    n->instance->follows = on;
 }
 
-const struct kap_step *kap_node_steps(const struct kap_node *n)
+const struct kap_message_cause *kap_node_steps(const struct kap_node *n)
 {
-    return n->shard->steps;
+    return n->instance->steps;
 }
 
 void kap_node_fail(struct kap_node *n, const char *fmt, ...)
 {
     kap_counter_add(&n->errors, 1);
-    struct kap_shard *s = n->shard;
+    struct kap_instance *s = n->instance;
     if (atomic_load(&s->failed))
         return;
     va_list ap;
@@ -368,7 +368,7 @@ void kap_node_set_cardinality(struct kap_node *n, int64_t groups)
 
 void kap_node_charge(struct kap_node *n, int64_t bytes)
 {
-    struct kap_shard *s = n->shard;
+    struct kap_instance *s = n->instance;
     kap_counter_add(&n->bytes, bytes);
     kap_counter_add(&s->bytes, bytes);
     const int64_t held = bytes > 0 && s->budget_bytes ? kap_counter_get(&s->bytes) : 0;
@@ -379,7 +379,7 @@ void kap_node_charge(struct kap_node *n, int64_t bytes)
 
 bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g)
 {
-    const struct kap_shard *s = n->shard;
+    const struct kap_instance *s = n->instance;
     if (g->refs > 1 || !s->admit_group || s->admit_group(s->engine_task, g))
         return true;
     kap_node_note_dropped(n, 1, "its group is new, and the task has no memory for it");
@@ -388,13 +388,13 @@ bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g)
 
 int64_t kap_node_find_refused_write(const struct kap_node *n, int64_t until_ns)
 {
-    const struct kap_shard *s = n->shard;
+    const struct kap_instance *s = n->instance;
     return s->find_refused_write ? s->find_refused_write(s->engine_task, until_ns) : 0;
 }
 
 int64_t kap_node_find_input_lag(const struct kap_node *n, int64_t until_ns)
 {
-    const struct kap_shard *s = n->shard;
+    const struct kap_instance *s = n->instance;
     return s->find_input_lag ? s->find_input_lag(s->engine_task, until_ns) : 0;
 }
 
@@ -403,7 +403,7 @@ static struct kap_str timer_key(const uint64_t *id)
     return kap_strn((const char *)id, sizeof *id);
 }
 
-static void report_timers_moved(struct kap_shard *s)
+static void report_timers_moved(struct kap_instance *s)
 {
     if (s->timers_moved)
         s->timers_moved(s, s->timers_ctx);
@@ -411,10 +411,10 @@ static void report_timers_moved(struct kap_shard *s)
 
 void kap_node_set_timer(struct kap_node *n, uint64_t id, int64_t at_ns)
 {
-    struct kap_shard *s = n->shard;
+    struct kap_instance *s = n->instance;
     if (!n->timers)
         n->timers = kap_map_new();
-    struct kap_timer *t = (struct kap_timer *)kap_map_get(n->timers, timer_key(&id));
+    struct kap_node_timer *t = (struct kap_node_timer *)kap_map_get(n->timers, timer_key(&id));
     if (t)
         kap_heap_remove(&s->timers, t->place);
     if (at_ns == 0) {
@@ -422,7 +422,7 @@ void kap_node_set_timer(struct kap_node *n, uint64_t id, int64_t at_ns)
         kap_free(t);
     } else {
         if (!t) {
-            t = KAP_NEW(struct kap_timer);
+            t = KAP_NEW(struct kap_node_timer);
             t->node = n;
             t->id = id;
             kap_map_put(n->timers, timer_key(&id), t);
@@ -434,24 +434,24 @@ void kap_node_set_timer(struct kap_node *n, uint64_t id, int64_t at_ns)
     report_timers_moved(s);
 }
 
-int64_t kap_shard_next_timer(const struct kap_shard *s)
+int64_t kap_instance_next_timer(const struct kap_instance *s)
 {
-    const struct kap_timer *t = (const struct kap_timer *)kap_heap_peek(&s->timers);
+    const struct kap_node_timer *t = (const struct kap_node_timer *)kap_heap_peek(&s->timers);
     return t ? t->at_ns : 0;
 }
 
-void kap_shard_clock_set_back(struct kap_shard *s, int64_t by_ns)
+void kap_instance_clock_set_back(struct kap_instance *s, int64_t by_ns)
 {
     for (size_t i = 0; i < s->timers.n; i++)
-        ((struct kap_timer *)s->timers.items[i])->at_ns -= by_ns;
+        ((struct kap_node_timer *)s->timers.items[i])->at_ns -= by_ns;
 }
 
-int64_t kap_shard_fire(struct kap_shard *s, int64_t now_ns)
+int64_t kap_instance_fire(struct kap_instance *s, int64_t now_ns)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     const uint64_t last_seq = s->timer_seq; /* one set by a timer waits for the next call */
     for (;;) {
-        struct kap_timer *t = (struct kap_timer *)kap_heap_peek(&s->timers);
+        struct kap_node_timer *t = (struct kap_node_timer *)kap_heap_peek(&s->timers);
         if (!t || t->at_ns > now_ns || t->seq > last_seq)
             break;
         kap_heap_pop(&s->timers);
@@ -467,14 +467,14 @@ int64_t kap_shard_fire(struct kap_shard *s, int64_t now_ns)
         s->watched = false;
         kap_arena_reset(s->scratch);
     }
-    return kap_shard_next_timer(s);
+    return kap_instance_next_timer(s);
 }
 
 /* ---- calls from outside ---- */
 
 void kap_node_wake(struct kap_node *n)
 {
-    struct kap_shard *s = n->shard;
+    struct kap_instance *s = n->instance;
     atomic_store(&n->woken, true);
     kap_lock(&s->outside);
     if (s->call_in && !s->called_in)
@@ -485,10 +485,10 @@ void kap_node_wake(struct kap_node *n)
 
 bool kap_node_alone(const struct kap_node *n)
 {
-    return !n->shard->call_in;
+    return !n->instance->call_in;
 }
 
-void kap_shard_attach(struct kap_shard *s, void (*call_in)(void *ctx), void *ctx)
+void kap_instance_attach(struct kap_instance *s, void (*call_in)(void *ctx), void *ctx)
 {
     kap_lock(&s->outside);
     s->is_live = true;
@@ -499,7 +499,7 @@ void kap_shard_attach(struct kap_shard *s, void (*call_in)(void *ctx), void *ctx
     kap_unlock(&s->outside);
 }
 
-void kap_shard_wake(struct kap_shard *s)
+void kap_instance_wake(struct kap_instance *s)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     kap_lock(&s->outside);

@@ -24,29 +24,29 @@ struct kap_rows;      /* base/data/rows.h */
 struct kap_services;  /* stream/runtime/services.h */
 struct kap_json;      /* base/json.h */
 
-struct kap_why {          /* why did an alert come, or not? */
+struct kap_explanation {  /* why did an alert come, or not? */
     struct kap_str event; /* its ID; "": the one that is nearest to its next level */
     int64_t at_ns;        /* of the data's time */
 };
 
 /* What nodes had passed on by then: fields of a point; of a batch how many points it had (field NULL), and between what their fields were. */
-enum { KAP_WHY_VALUES = 32 };
-enum kap_why_kind { KAP_WHY_FIELD, KAP_WHY_LOWEST, KAP_WHY_HIGHEST };
-struct kap_why_values {
+enum { KAP_EXPLANATION_VALUES = 32 };
+enum kap_explanation_kind { KAP_EXPLANATION_FIELD, KAP_EXPLANATION_LOWEST, KAP_EXPLANATION_HIGHEST };
+struct kap_explanation_values {
     size_t n;
-    struct kap_why_value {
+    struct kap_explanation_value {
         const struct kap_graph_node *node;
         const struct kap_sym *field;
-        enum kap_why_kind kind;
+        enum kap_explanation_kind kind;
         double v;
-    } v[KAP_WHY_VALUES];
+    } v[KAP_EXPLANATION_VALUES];
 };
 
 /* How a node came to what it is working off: messages from the latest back to the one that entered. */
-struct kap_step {
-    const struct kap_step *before;     /* NULL: that one entered */
-    const struct kap_graph_node *from; /* the node that raised the message; NULL: none */
-    const struct kap_point *point;     /* NULL: a batch, or none of both */
+struct kap_message_cause {
+    const struct kap_message_cause *before; /* NULL: that one entered */
+    const struct kap_graph_node *from;      /* the node that raised the message; NULL: none */
+    const struct kap_point *point;          /* NULL: a batch, or none of both */
     const struct kap_batch_begin *batch;
     const struct kap_ring *ring; /* its points, if they are stored in a ring */
 };
@@ -78,14 +78,14 @@ struct kap_ring_value {
 };
 
 /* What the state of a node needs of the past. */
-struct kap_node_reach {
+struct kap_node_lookback {
     int64_t ns;                         /* so much time */
     int64_t points;                     /* and so many points of each group */
     int64_t partial_ns;                 /* after a start without state it emits incomplete results for so long */
     int64_t partial_results;            /* or so many of them for each group */
     bool unlimited;                     /* all points that ever came: it cannot be filled */
     bool has_history;                   /* it has earlier messages in its state, and is not filled with them */
-    bool asks_for_checkpoints;          /* by kap_shard.wants_checkpoint, so it needs none after each query */
+    bool asks_for_checkpoints;          /* by kap_instance.wants_checkpoint, so it needs none after each query */
     const struct kap_graph_node *after; /* a node that is no parent, and whose needs come first; NULL: none */
 };
 
@@ -97,7 +97,7 @@ struct kap_lost_past {
     int64_t first_ns, last_ns; /* of the points that the other nodes were filled with; INT64_MAX, INT64_MIN: none */
 };
 
-/* What a node does while the state of its task is filled with points of the past: see stream/runtime/filling.h. */
+/* What a node does while the state of its task is filled with points of the past: see stream/runtime/backfill_run.h. */
 enum kap_on_past {
     KAP_PAST_RUNS,
     KAP_PAST_PASSES, /* passes messages on, and neither sends nor writes them */
@@ -200,7 +200,7 @@ struct kap_node_run {
     /* How much older than its batch an emitted point may be; INT64_MAX: unknown. NULL: as much as incoming ones. */
     int64_t (*span_ns)(const struct kap_graph_node *node);
     /* What the node's own state needs of the past; *ret is zeroed. NULL: nothing. */
-    void (*reach)(const struct kap_graph_node *node, struct kap_node_reach *ret);
+    void (*reach)(const struct kap_graph_node *node, struct kap_node_lookback *ret);
     /* The time of the latest point that a group's state has, by the clock of incoming ones; INT64_MIN: none. NULL: unknown. */
     int64_t (*latest_ns)(const void *state, const void *gs);
     /* Calls fn for each lambda expression of the node. NULL: it has none. */
@@ -226,8 +226,8 @@ struct kap_node_run {
     /* Adds to `c` what this node and those below read of its input (see stream/runtime/columns.h); NULL: everything. */
     void (*needs)(const struct kap_graph_node *node, struct kap_columns *c);
     /* Members of the object that is open, see GET /explain, and what led to it. False: nothing is known. */
-    bool (*why)(struct kap_node *n, const void *state, const struct kap_why *q, struct kap_why_values *values,
-                struct kap_json *j);
+    bool (*why)(struct kap_node *n, const void *state, const struct kap_explanation *q,
+                struct kap_explanation_values *values, struct kap_json *j);
     /* For people who ask why nothing comes (stream/engine/explain.h). Where each message in means one out: why one was dropped,
      * "the condition was false". Where messages are kept until more come: what for, "the window is not full yet". */
     const char *drops, *holds;
@@ -255,7 +255,7 @@ int64_t kap_node_now(const struct kap_node *n); /* wall clock, ns */
 /* The time of the cluster's entry or timer that this thread processes, which is equal on all replicas. 0: there is none. */
 int64_t kap_pinned_time(void);
 /* A member has had the points of that entry while it was apart from the others, and has brought them afterwards. */
-bool kap_points_are_brought(void);
+bool kap_points_are_resubmitted(void);
 /* The time of the entry, timer or query that has caused the present message. It is equal on all replicas, however late they are. */
 int64_t kap_node_input_time(const struct kap_node *n);
 /* Reset when the message that entered the shard has been worked off: for results of one call. */
@@ -301,7 +301,7 @@ void kap_node_watched(struct kap_node *n, const struct kap_graph_node *source);
 /* Steps are taken down for nodes of tasks that ask for it, from the next message that enters on; it costs a few nanoseconds a node. */
 void kap_node_follow(struct kap_node *n, bool on);
 /* valid while the message is worked off; NULL: none are known */
-const struct kap_step *kap_node_steps(const struct kap_node *n);
+const struct kap_message_cause *kap_node_steps(const struct kap_node *n);
 
 /* A run-time error: counted, logged with task, node, group (rate-limited, not when quiet); never stops other groups. */
 void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *fmt, ...)

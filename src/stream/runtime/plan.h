@@ -1,6 +1,6 @@
 /* What a node has to know of the nodes above and below it. There may be exponentially many ways through a graph, so these
  * values are computed once for each node, from those of its parents or children.
- * Ownership: the graph's. Threads: made by kap_shard_new(), then read by all. */
+ * Ownership: the graph's. Threads: made by kap_instance_new(), then read by all. */
 #ifndef KAP_STREAM_RUNTIME_PLAN_H
 #define KAP_STREAM_RUNTIME_PLAN_H
 

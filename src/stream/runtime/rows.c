@@ -5,7 +5,7 @@
 #include "base/activity.h"
 #include "base/data/line.h"
 #include "base/mem.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/timing.h"
 
@@ -16,7 +16,7 @@ enum { STOPS_MAX = 2 };
 
 /* Points on their way, and all that is made of them. */
 struct way {
-    struct kap_shard *shard;
+    struct kap_instance *instance;
     const struct kap_line_batch *batch;
     const struct kap_rows_entry *entries;
     struct kap_point entering; /* that something is done for alone */
@@ -44,7 +44,7 @@ static struct way *way_of(const struct kap_rows *r)
 
 static bool failed(const struct way *w)
 {
-    return kap_shard_has_failed(w->shard);
+    return kap_shard_has_failed(w->instance);
 }
 
 bool kap_rows_failed(const struct kap_rows *r)
@@ -65,7 +65,7 @@ void kap_rows_turn(const struct kap_rows *r, uint32_t k)
     const struct kap_rows_entry *x = entry_of(r, k);
     kap_line_batch_point(w->batch, x->point, &w->room_of_entering, &w->entering);
     w->entering.group = x->group;
-    w->shard->entering = &w->entering;
+    w->instance->entering = &w->entering;
 }
 
 static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, uint32_t k)
@@ -119,9 +119,9 @@ static uint32_t find_states(struct kap_node *n, const struct kap_rows *r, void *
 
 static uint32_t call(struct kap_node *n, void *const *gs, const struct kap_rows *r)
 {
-    if (__builtin_expect(!n->shard->timing, 1))
+    if (__builtin_expect(!n->instance->timing, 1))
         return n->run->rows(n, n->state, gs, r);
-    const struct kap_timed started = kap_timed_begin(n->shard);
+    const struct kap_timed started = kap_timed_begin(n->instance);
     const uint32_t done = n->run->rows(n, n->state, gs, r);
     kap_timed_end(n, started, r->n);
     return done;
@@ -194,9 +194,9 @@ static bool value_of(struct kap_node *n, const struct kap_batch_begin *b, const 
     void *gs = to->run->ring_value ? kap_node_find_state(to, b->group) : NULL;
     if (!gs)
         return false;
-    if (!to->shard->timing)
+    if (!to->instance->timing)
         return to->run->ring_value(to, to->state, gs, b, ring, ret);
-    const struct kap_timed started = kap_timed_begin(to->shard);
+    const struct kap_timed started = kap_timed_begin(to->instance);
     const bool done = to->run->ring_value(to, to->state, gs, b, ring, ret);
     kap_timed_end(to, started, 1);
     return done;
@@ -230,7 +230,7 @@ void kap_windows_emit(struct kap_windows *w, const struct kap_batch_begin *b, co
 
 void kap_windows_settle(struct kap_windows *w)
 {
-    if (w->node->shard->budget_bytes)
+    if (w->node->instance->budget_bytes)
         let_go(w);
 }
 
@@ -244,7 +244,7 @@ uint32_t kap_rows_where(struct kap_node *n, struct kap_lambda *l, struct kap_lam
 {
     struct kap_lambda_rows form;
     const union kap_cell *holds = NULL;
-    const struct kap_lambda_env env = { .clock = n->shard->services->clock, .scratch = n->shard->scratch };
+    const struct kap_lambda_env env = { .clock = n->instance->services->clock, .scratch = n->instance->scratch };
     uint8_t *at = kap_rows_alloc(r, KAP_ROWS_MAX);
     *ret = *r;
     ret->n = 0;
@@ -331,7 +331,7 @@ static uint32_t gather(struct way *w, const struct kap_rows_entry *v, size_t n)
 
 static void work_off_rows(struct way *w, struct kap_node *entry, const struct kap_line_shape *shape)
 {
-    struct kap_shard *s = w->shard;
+    struct kap_instance *s = w->instance;
     const uint32_t n = w->points.n, nfields = w->points.nfields;
     for (uint32_t i = 0; i < nfields; i++) {
         const struct kap_field *f = &shape->fields[i];
@@ -351,29 +351,29 @@ static void work_off_rows(struct way *w, struct kap_node *entry, const struct ka
 
 /* From the second node on there are functions for it. Traces, and alerts that take samples, need single points; a
  * snapshot needs each changed group. */
-static bool takes_rows(const struct kap_shard *s, const struct kap_node *entry)
+static bool takes_rows(const struct kap_instance *s, const struct kap_node *entry)
 {
     return !s->trace && !s->follows && !s->saving && entry->run->rows && entry->nout == 1 && !entry->capture &&
            !entry->watch && entry->out[0].to->run->rows;
 }
 
-static void work_off_one(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_rows_entry *x)
+static void work_off_one(struct kap_instance *s, const struct kap_line_batch *b, const struct kap_rows_entry *x)
 {
     struct kap_line_room room;
     struct kap_point p;
     kap_line_batch_point(b, x->point, &room, &p);
     p.group = x->group;
     p.decided = x->decided;
-    kap_shard_point(s, &s->nodes[x->node->index], &p);
+    kap_instance_point(s, &s->nodes[x->node->index], &p);
 }
 
 /* Its stack frame has 18 pages, and each call touches them all. */
-static __attribute__((noinline)) void work_off_many(struct kap_shard *s, const struct kap_line_batch *b,
+static __attribute__((noinline)) void work_off_many(struct kap_instance *s, const struct kap_line_batch *b,
                                                     const struct kap_rows_entry *v, size_t n)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     struct way w;
-    w.shard = s;
+    w.instance = s;
     w.batch = b;
     while (n && !failed(&w)) {
         struct kap_node *entry = &s->nodes[v->node->index];
@@ -390,7 +390,7 @@ static __attribute__((noinline)) void work_off_many(struct kap_shard *s, const s
     }
 }
 
-void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_rows_entry *v, size_t n)
+void kap_instance_rows(struct kap_instance *s, const struct kap_line_batch *b, const struct kap_rows_entry *v, size_t n)
 {
     if (n >= KAP_ROWS_LEAST) {
         work_off_many(s, b, v, n);

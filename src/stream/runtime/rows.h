@@ -12,7 +12,7 @@
 #include "stream/runtime/node.h"
 
 struct kap_line_batch;
-struct kap_shard;
+struct kap_instance;
 
 enum { KAP_ROWS_LEAST = 4 }; /* fewer are not worth it */
 
@@ -24,7 +24,8 @@ struct kap_rows_entry { /* a point on its way into a task */
 };
 
 /* Works off points of a batch, in order, until the task fails. */
-void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_rows_entry *v, size_t n);
+void kap_instance_rows(struct kap_instance *s, const struct kap_line_batch *b, const struct kap_rows_entry *v,
+                       size_t n);
 
 /* --- for nodes, in rows() --- */
 

@@ -2,7 +2,7 @@
  * processes input between the steps. A group is copied before it changes, so the result is the state at one moment.
  * The queues of union and join.on are copied in one step. bench-checkpoint measures the steps, and
  * checkpoint_pause_max_ns in /debug/vars shows the longest one. */
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 #include "base/mem.h"
 #include "base/data/binary.h"
@@ -54,7 +54,7 @@ static void put_group(struct kap_buf *b, const struct kap_group *g)
 }
 
 /* For bytes that skip_group() has accepted. */
-static struct kap_group *get_group(struct kap_shard *s, struct kap_reader *d)
+static struct kap_group *get_group(struct kap_instance *s, struct kap_reader *d)
 {
     struct kap_dims dims = { .by_name = kap_get_le32(d, "flag") != 0 };
     const struct kap_str name = get_str(d);
@@ -100,13 +100,13 @@ static int64_t clock_ns(void)
 
 static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_group_state *gs)
 {
-    gs->saved = n->shard->saves;
+    gs->saved = n->instance->saves;
     kap_buf_reset(&sv->blob);
     n->run->save(n, n->state, n->run->group_size ? gs->data : NULL, gs->group, &sv->blob);
     if (sv->blob.n == 0)
         return;
     kap_buf_addc(&sv->out, RECORD_GROUP);
-    kap_add_le32(&sv->out, (uint32_t)(n - n->shard->nodes));
+    kap_add_le32(&sv->out, (uint32_t)(n - n->instance->nodes));
     kap_add_le32(&sv->out, gs->order);
     put_group(&sv->out, gs->group);
     put_str(&sv->out, kap_buf_str(&sv->blob));
@@ -119,11 +119,11 @@ static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_gro
 
 void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs)
 {
-    if (n->run->save && gs->saved != n->shard->saves)
-        save_group(n->shard->saving, n, gs);
+    if (n->run->save && gs->saved != n->instance->saves)
+        save_group(n->instance->saving, n, gs);
 }
 
-static void save_nodes(struct kap_shard *s)
+static void save_nodes(struct kap_instance *s)
 {
     struct kap_saving *sv = s->saving;
     for (size_t i = 0; i < s->n; i++) {
@@ -145,9 +145,9 @@ static void save_nodes(struct kap_shard *s)
     }
 }
 
-void kap_shard_save_begin(struct kap_shard *s)
+void kap_instance_save_begin(struct kap_instance *s)
 {
-    kap_shard_save_end(s);
+    kap_instance_save_end(s);
     s->saves++;
     s->saving = KAP_NEW(struct kap_saving);
     save_nodes(s);
@@ -156,7 +156,7 @@ void kap_shard_save_begin(struct kap_shard *s)
 enum step { STEP_END, STEP_PASSED, STEP_SAVED };
 
 /* Saves the next group, unless it was saved before a change. */
-static enum step save_next(struct kap_shard *s)
+static enum step save_next(struct kap_instance *s)
 {
     struct kap_saving *sv = s->saving;
     while (sv->node < s->n && (!s->nodes[sv->node].run->save || sv->at >= s->nodes[sv->node].norder)) {
@@ -188,7 +188,7 @@ static void hand_out(struct kap_saving *sv, struct kap_buf *piece, struct kap_bu
     }
 }
 
-bool kap_shard_save_part(struct kap_shard *s, int64_t budget_ns, struct kap_buf *out)
+bool kap_instance_save_part(struct kap_instance *s, int64_t budget_ns, struct kap_buf *out)
 {
     struct kap_saving *sv = s->saving;
     const int64_t start_ns = clock_ns();
@@ -210,7 +210,7 @@ bool kap_shard_save_part(struct kap_shard *s, int64_t budget_ns, struct kap_buf 
     return false;
 }
 
-void kap_shard_save_end(struct kap_shard *s)
+void kap_instance_save_end(struct kap_instance *s)
 {
     if (!s->saving)
         return;
@@ -224,7 +224,7 @@ void kap_shard_save_end(struct kap_shard *s)
     s->saving = NULL;
 }
 
-bool kap_shard_save_ready(struct kap_shard *s)
+bool kap_instance_save_ready(struct kap_instance *s)
 {
     bool ready = true;
     for (size_t i = 0; i < s->n; i++)
@@ -234,16 +234,16 @@ bool kap_shard_save_ready(struct kap_shard *s)
     return ready;
 }
 
-void kap_shard_save(struct kap_shard *s, struct kap_buf *out)
+void kap_instance_save(struct kap_instance *s, struct kap_buf *out)
 {
-    while (!kap_shard_save_ready(s))
+    while (!kap_instance_save_ready(s))
         continue;
     if (atomic_load(&s->failed)) /* the state of a node that was asked for it is lost */
         return;
-    kap_shard_save_begin(s);
-    while (!kap_shard_save_part(s, INT64_MAX, out))
+    kap_instance_save_begin(s);
+    while (!kap_instance_save_part(s, INT64_MAX, out))
         continue;
-    kap_shard_save_end(s);
+    kap_instance_save_end(s);
 }
 
 /* ---- loading ---- */
@@ -253,7 +253,8 @@ static enum kap_status cut_short(struct kap_error *err)
     return kap_fail(err, KAP_EINVAL, "the snapshot is cut short");
 }
 
-static enum kap_status load_group(struct kap_shard *s, struct kap_node *n, struct kap_reader *d, struct kap_error *err)
+static enum kap_status load_group(struct kap_instance *s, struct kap_node *n, struct kap_reader *d,
+                                  struct kap_error *err)
 {
     struct kap_group *g = get_group(s, d);
     const enum kap_status st = n->run->load(n, n->state, kap_node_group_state(n, g), g, get_str(d), err);
@@ -283,7 +284,7 @@ static bool keeps_state(const struct kap_graph_node *node, uint64_t lineage, str
 }
 
 /* The node that a state belongs to. NULL: none. */
-static struct kap_node *node_of(struct kap_shard *s, const struct loading *l, struct kap_str name, uint64_t lineage,
+static struct kap_node *node_of(struct kap_instance *s, const struct loading *l, struct kap_str name, uint64_t lineage,
                                 struct kap_str blob)
 {
     struct kap_node *found = NULL;
@@ -300,7 +301,7 @@ static struct kap_node *node_of(struct kap_shard *s, const struct loading *l, st
     return found;
 }
 
-static enum kap_status read_node(struct kap_shard *s, struct loading *l, struct kap_reader *d, struct kap_error *err)
+static enum kap_status read_node(struct kap_instance *s, struct loading *l, struct kap_reader *d, struct kap_error *err)
 {
     const uint32_t number = kap_get_le32(d, "node");
     const struct kap_str name = get_str(d);
@@ -358,14 +359,14 @@ static int in_order(const void *a, const void *b)
     return x->order < y->order ? -1 : x->order > y->order;
 }
 
-void kap_shard_lose_past(struct kap_shard *s, const struct kap_lost_past *lost)
+void kap_instance_lose_past(struct kap_instance *s, const struct kap_lost_past *lost)
 {
     for (size_t i = 0; i < s->n; i++)
         if (s->nodes[i].run->lost_past)
             s->nodes[i].run->lost_past(&s->nodes[i], s->nodes[i].state, lost);
 }
 
-static enum kap_status load_records(struct kap_shard *s, struct kap_str records, bool changed, struct kap_error *err)
+static enum kap_status load_records(struct kap_instance *s, struct kap_str records, bool changed, struct kap_error *err)
 {
     struct loading l = { .changed = changed, .taken = KAP_ARRAY(bool, s->n + 1) };
     enum kap_status st = KAP_OK;
@@ -383,14 +384,14 @@ static enum kap_status load_records(struct kap_shard *s, struct kap_str records,
     for (size_t i = 0; i < l.n && st == KAP_OK; i++)
         st = load_group(s, l.v[i].node, &(struct kap_reader){ .in = l.v[i].rest }, err);
     if (changed)
-        kap_shard_lose_past(s, &(struct kap_lost_past){ l.taken, INT64_MAX, INT64_MIN });
+        kap_instance_lose_past(s, &(struct kap_lost_past){ l.taken, INT64_MAX, INT64_MIN });
     kap_free((void *)l.by_number);
     kap_free(l.taken);
     kap_free(l.v);
     return st;
 }
 
-enum kap_status kap_shard_load(struct kap_shard *s, struct kap_str data, bool changed, struct kap_error *err)
+enum kap_status kap_instance_load(struct kap_instance *s, struct kap_str data, bool changed, struct kap_error *err)
 {
     if (!kap_str_has_prefix(data, KAP_STR("KS3")))
         return kap_fail(err, KAP_EINVAL, "not a snapshot of a task");

@@ -4,7 +4,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/problems.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
@@ -101,8 +101,8 @@ static struct entry *add(struct kap_node *n, struct table *t, struct entry e)
 /* A tag with ever new values also fills the tables of tasks that do not group by it. They must leave the memory to the groups. */
 static bool may_grow(const struct kap_node *n, const struct table *t)
 {
-    const int64_t budget_bytes = n->shard->budget_bytes;
-    if (budget_bytes && kap_counter_get(&n->shard->bytes) + (int64_t)count_bytes(t->slots) > budget_bytes / 2)
+    const int64_t budget_bytes = n->instance->budget_bytes;
+    if (budget_bytes && kap_counter_get(&n->instance->bytes) + (int64_t)count_bytes(t->slots) > budget_bytes / 2)
         return false;
     return t->n < SERIES_MAX && !kap_problem_is_open(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
 }

@@ -5,7 +5,7 @@
 
 #include "alerts/state/event.h"
 #include "base/data/result.h"
-#include "base/once.h"
+#include "base/shared_call.h"
 #include "lang/pipeline/graph.h"
 
 struct kap_node;
@@ -28,13 +28,13 @@ struct kap_http_reply {
 };
 
 struct kap_httppost_endpoint; /* alerts/notify/httppost.h */
-struct kap_receipt;           /* base/receipt.h */
+struct kap_completion;        /* base/completion.h */
 
 /* What identifies a request among those of all replicas. */
 struct kap_request_origin {
     struct kap_str task;
     struct kap_str name; /* of the node, series and time that the request is for */
-    uint64_t caller;     /* see base/once.h */
+    uint64_t caller;     /* see base/shared_call.h */
 };
 
 /* Points for InfluxDB, as lines. */
@@ -46,11 +46,11 @@ struct kap_influxdb_lines {
     bool create;                       /* the database is to be there, also when it was dropped meanwhile */
     bool more;                         /* more lines of the same request follow, with the same receipt */
     bool single;                       /* no other replica of the task makes these points */
-    struct kap_receipt *receipt;       /* gets the result for the points; may be NULL */
+    struct kap_completion *receipt;    /* gets the result for the points; may be NULL */
 };
 
 /* Something of which a cluster runs copies. */
-struct kap_scaled {
+struct kap_scale_target {
     const char *service;            /* section of the configuration: "kubernetes", "swarm" or "ec2" */
     struct kap_str cluster;         /* id of one of those */
     struct kap_str namespace, kind; /* of Kubernetes */
@@ -75,13 +75,13 @@ struct kap_services {
     bool publish_on_request; /* httpOut publishes when its wake() is called, for who asks; else as it changes */
 
     /* Alerts. The state of an event ID that a group starts with, as kap_topics_restore() has it. */
-    bool (*alert_restore)(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret);
+    bool (*alert_restore)(void *ctx, const struct kap_alert_lookup *who, struct kap_event_state *ret);
     /* An event for a topic; a reference is taken. */
     void (*alert_collect)(void *ctx, struct kap_event *ev);
     /* These three may be NULL. See kap_topics_is_inhibited(), kap_command_end_group() and kap_topics_ends().
      * `last_ns` INT64_MIN: the node knows no open alert of the group, but an earlier run may have left one. */
     bool (*alert_is_inhibited)(void *ctx, const struct kap_event *ev);
-    void (*alert_end_group)(void *ctx, const struct kap_alert_of *who, int64_t last_ns);
+    void (*alert_end_group)(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns);
     const _Atomic uint32_t *alert_ends;
     /* See kap_topics_visit_open_alerts(). NULL: the run continues no alerts. */
     void (*alert_each_open)(void *ctx, struct kap_str task, struct kap_str name,
@@ -113,7 +113,8 @@ struct kap_services {
     void (*http_once)(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
                       struct kap_http_reply *ret, struct kap_arena *arena);
     /* Other work that one replica does for all. NULL: there are no replicas. */
-    enum kap_once_end (*run_once)(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret);
+    enum kap_shared_call_outcome (*run_once)(void *ctx, const struct kap_shared_call_spec *work,
+                                             struct kap_shared_call_result *ret);
     /* A named [[httppost]] endpoint: false when there is none. Strings are borrowed until shutdown. */
     const struct kap_httppost_endpoint *(*httppost_endpoint)(void *ctx, struct kap_str name);
 
@@ -127,8 +128,8 @@ struct kap_services {
     /* Autoscale nodes: is there such a cluster, how many copies are there, how many are there to be. They wait for the
      * answer. */
     enum kap_status (*scale_check)(void *ctx, const char *service, struct kap_str cluster, struct kap_error *err);
-    enum kap_status (*scale_get)(void *ctx, const struct kap_scaled *what, int64_t *ret, struct kap_error *err);
-    enum kap_status (*scale_set)(void *ctx, const struct kap_scaled *what, int64_t copies, struct kap_error *err);
+    enum kap_status (*scale_get)(void *ctx, const struct kap_scale_target *what, int64_t *ret, struct kap_error *err);
+    enum kap_status (*scale_set)(void *ctx, const struct kap_scale_target *what, int64_t copies, struct kap_error *err);
     /* Is this member the one, of those that run the task, that does what is to be done once? NULL: it is. */
     bool (*leads)(void *ctx, struct kap_str task);
 };

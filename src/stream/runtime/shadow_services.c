@@ -1,6 +1,6 @@
 #include "stream/runtime/shadow_services.h"
 
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 
 static void accept_request(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
                            struct kap_http_reply *ret, struct kap_arena *arena)

@@ -1,7 +1,7 @@
 #include "stream/runtime/silent_groups.h"
 
 #include "base/mem.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 /* Fewer silent groups cost too little to report. A task whose groups return after long pauses does not grow. */
 enum { REPORTED_MIN = 1000, GROWTH_MIN = 100 };
@@ -31,7 +31,7 @@ static void age(struct kap_node *n, struct counter c, uint8_t *uses)
 }
 
 /* Returns the use of each group, by its index. The caller frees the array. */
-static uint8_t *age_all(struct kap_shard *s, struct counter c)
+static uint8_t *age_all(struct kap_instance *s, struct counter c)
 {
     uint8_t *uses = KAP_ARRAY(uint8_t, kap_groups_limit(s->groups) + 1);
     for (size_t i = 0; i < s->n; i++)
@@ -44,17 +44,17 @@ static void delete_silent(struct kap_node *n, struct counter c, const uint8_t *u
 {
     for (uint32_t i = 0; i < limit && i < n->nby_index; i++)
         if (uses[i] == SILENT && n->by_index[i] && is_silent(n->silences[i], c))
-            kap_shard_end_group(n->shard, n, n->by_index[i]->group);
+            kap_instance_end_group(n->instance, n, n->by_index[i]->group);
 }
 
-static void delete_all_silent(struct kap_shard *s, struct counter c, const uint8_t *uses)
+static void delete_all_silent(struct kap_instance *s, struct counter c, const uint8_t *uses)
 {
     const uint32_t limit = kap_groups_limit(s->groups);
     for (size_t i = 0; i < s->n; i++) /* Parents come first. */
         delete_silent(&s->nodes[i], c, uses, limit);
 }
 
-static void count_silent(struct kap_shard *s, const uint8_t *uses, uint32_t limit)
+static void count_silent(struct kap_instance *s, const uint8_t *uses, uint32_t limit)
 {
     uint32_t all = 0, silent = 0;
     for (uint32_t i = 0; i < limit; i++) {
@@ -67,7 +67,7 @@ static void count_silent(struct kap_shard *s, const uint8_t *uses, uint32_t limi
     atomic_store(&s->silent_groups, only_grows ? silent : 0);
 }
 
-void kap_shard_age_groups(struct kap_shard *s, bool forget)
+void kap_instance_age_groups(struct kap_instance *s, bool forget)
 {
     KAP_AUTO_FREE uint8_t *uses = age_all(s, aging);
     if (forget)
@@ -93,7 +93,7 @@ static void spare_groups(struct kap_node *n, const struct kap_sym *tag, uint8_t 
             uses[g->index] = ACTIVE;
 }
 
-void kap_shard_sweep_groups(struct kap_shard *s, const struct kap_sym *tag)
+void kap_instance_sweep_groups(struct kap_instance *s, const struct kap_sym *tag)
 {
     KAP_AUTO_FREE uint8_t *uses = age_all(s, sweeping);
     for (size_t i = 0; i < s->n; i++)

@@ -4,15 +4,15 @@
 #ifndef KAP_STREAM_RUNTIME_SILENT_GROUPS_H
 #define KAP_STREAM_RUNTIME_SILENT_GROUPS_H
 
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 enum { KAP_SILENCE_STEPS = 8, KAP_SWEEP_STEPS = 5 };
 
 /* A step has passed since the last call. `forget`: silent groups are deleted, as by barrier().delete(TRUE). Otherwise
  * they are counted in kap_task_stats.silent_groups. */
-void kap_shard_age_groups(struct kap_shard *s, bool forget);
+void kap_instance_age_groups(struct kap_instance *s, bool forget);
 /* The same with steps of its own, for a task that is short of memory. It deletes the groups that have a value for `tag` (NULL: that
  * are by measurement) and were silent for KAP_SWEEP_STEPS, unless they have an open alert or a deadman. */
-void kap_shard_sweep_groups(struct kap_shard *s, const struct kap_sym *tag);
+void kap_instance_sweep_groups(struct kap_instance *s, const struct kap_sym *tag);
 
 #endif

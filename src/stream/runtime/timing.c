@@ -14,7 +14,7 @@ static int64_t clock_ns(clockid_t clock)
     return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
 }
 
-struct kap_timed kap_timed_begin(struct kap_shard *s)
+struct kap_timed kap_timed_begin(struct kap_instance *s)
 {
     const struct kap_timed t = { clock_ns(CLOCK_MONOTONIC), s->child_ns };
     s->child_ns = 0;
@@ -23,7 +23,7 @@ struct kap_timed kap_timed_begin(struct kap_shard *s)
 
 void kap_timed_end(struct kap_node *n, struct kap_timed t, uint32_t messages)
 {
-    struct kap_shard *s = n->shard;
+    struct kap_instance *s = n->instance;
     const int64_t all_ns = clock_ns(CLOCK_MONOTONIC) - t.start_ns;
     n->timed_ns += KAP_MAX(all_ns - s->child_ns, 0);
     n->timed_calls += messages;
@@ -43,7 +43,7 @@ static void add_time(struct kap_node *n, double share, double weight)
 
 /* Reading a thread's processor time is a system call, which is too slow for each node. It is read once for a
  * message, and shows how much of the elapsed time the thread was running. */
-void kap_timing_sum(struct kap_shard *s, uint32_t messages)
+void kap_timing_sum(struct kap_instance *s, uint32_t messages)
 {
     const int64_t passed_ns = clock_ns(CLOCK_MONOTONIC) - s->turn_began_ns;
     const int64_t cpu_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - s->turn_began_cpu_ns;
@@ -56,7 +56,7 @@ void kap_timing_sum(struct kap_shard *s, uint32_t messages)
     s->next_timed = s->turns + KAP_MIN(s->turns, messages == 1 ? 256u : 16384u) - 1;
 }
 
-void kap_timing_turn(struct kap_shard *s)
+void kap_timing_turn(struct kap_instance *s)
 {
     s->turn_began_cpu_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
     s->turn_began_ns = clock_ns(CLOCK_MONOTONIC);

@@ -5,13 +5,13 @@
 #ifndef KAP_STREAM_RUNTIME_TIMING_H
 #define KAP_STREAM_RUNTIME_TIMING_H
 
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
-void kap_timing_turn(struct kap_shard *s);
-void kap_timing_sum(struct kap_shard *s, uint32_t messages);
+void kap_timing_turn(struct kap_instance *s);
+void kap_timing_sum(struct kap_instance *s, uint32_t messages);
 
 /* So many messages enter the shard, and have been worked off. */
-static inline void kap_timing_begin(struct kap_shard *s, uint32_t messages)
+static inline void kap_timing_begin(struct kap_instance *s, uint32_t messages)
 {
     s->turns += messages;
     s->timing = (int32_t)(s->turns - s->next_timed) > 0;
@@ -20,7 +20,7 @@ static inline void kap_timing_begin(struct kap_shard *s, uint32_t messages)
     if (__builtin_expect(s->timing, 0))
         kap_timing_turn(s);
 }
-static inline void kap_timing_end(struct kap_shard *s, uint32_t messages)
+static inline void kap_timing_end(struct kap_instance *s, uint32_t messages)
 {
     if (__builtin_expect(s->timing, 0))
         kap_timing_sum(s, messages);
@@ -31,7 +31,7 @@ static inline void kap_timing_end(struct kap_shard *s, uint32_t messages)
 struct kap_timed {
     int64_t start_ns, outer_child_ns;
 };
-struct kap_timed kap_timed_begin(struct kap_shard *s);
+struct kap_timed kap_timed_begin(struct kap_instance *s);
 void kap_timed_end(struct kap_node *n, struct kap_timed t, uint32_t messages);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "base/lock.h"
 
 #include <time.h>
@@ -23,7 +23,7 @@ struct kap_trace {
     struct kap_trace_options opt;
     bool closed; /* under the lock: nothing is written any more */
     /* the worker's own */
-    struct kap_shard *shard;
+    struct kap_instance *instance;
     struct traced_node *nodes; /* one for each of the shard */
     uint64_t entered, skip_until;
     int64_t window_ns; /* the second that is being counted */
@@ -156,7 +156,7 @@ void kap_trace_enter(struct kap_trace *t, const struct kap_node *at, const struc
 {
     if (!is_chosen(t))
         return;
-    struct kap_shard *s = t->shard;
+    struct kap_instance *s = t->instance;
     t->on = true;
     t->steps = t->more = 0;
     kap_buf_reset(&t->line);
@@ -195,7 +195,7 @@ static void ends_json(struct kap_trace *t)
 {
     kap_json_key(&t->j, "ends");
     kap_json_array(&t->j);
-    for (size_t i = 0; i < t->shard->n; i++) {
+    for (size_t i = 0; i < t->instance->n; i++) {
         const struct traced_node *tn = &t->nodes[i];
         const struct kap_node_run *run = tn->node->run;
         if (!tn->given || tn->emitted || tn->node->nout == 0)
@@ -216,7 +216,7 @@ void kap_trace_leave(struct kap_trace *t)
     if (!t->on)
         return;
     t->on = false;
-    for (size_t i = 0; i < t->shard->n; i++)
+    for (size_t i = 0; i < t->instance->n; i++)
         t->nodes[i].node->capture = t->nodes[i].before;
     kap_json_array_end(&t->j);
     ends_json(t);
@@ -262,11 +262,11 @@ void kap_trace_close(struct kap_trace *t)
     kap_unlock(&t->lock);
 }
 
-void kap_trace_begin(struct kap_shard *s, struct kap_trace *t)
+void kap_trace_begin(struct kap_instance *s, struct kap_trace *t)
 {
     if (s->trace)
         kap_trace_ended(s->trace);
-    t->shard = s;
+    t->instance = s;
     t->nodes = KAP_ARRAY(struct traced_node, s->n);
     for (size_t i = 0; i < s->n; i++)
         t->nodes[i] = (struct traced_node){ .trace = t,
@@ -276,7 +276,7 @@ void kap_trace_begin(struct kap_shard *s, struct kap_trace *t)
     s->trace = t;
 }
 
-void kap_trace_finish(struct kap_shard *s, struct kap_trace *t)
+void kap_trace_finish(struct kap_instance *s, struct kap_trace *t)
 {
     if (s->trace != t)
         return;

@@ -14,7 +14,7 @@
 #ifndef KAP_STREAM_RUNTIME_TRACE_H
 #define KAP_STREAM_RUNTIME_TRACE_H
 
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 enum { KAP_TRACE_STEPS = 64 };
 
@@ -35,8 +35,8 @@ void kap_trace_unref(struct kap_trace *t);
 void kap_trace_close(struct kap_trace *t); /* when it returns, nothing of the options is called any more */
 
 /* On the shard's worker. */
-void kap_trace_begin(struct kap_shard *s, struct kap_trace *t);  /* ends the one before */
-void kap_trace_finish(struct kap_shard *s, struct kap_trace *t); /* unless a new trace has begun */
+void kap_trace_begin(struct kap_instance *s, struct kap_trace *t);  /* ends the one before */
+void kap_trace_finish(struct kap_instance *s, struct kap_trace *t); /* unless a new trace has begun */
 
 /* For the run time: each message, and what nodes say of it. */
 void kap_trace_enter(struct kap_trace *t, const struct kap_node *at, const struct kap_point *p,

@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 #include "base/gotime.h"
-#include "base/names.h"
+#include "base/name_set.h"
 #include "lang/lambda/lambda.h"
 #include "stream/runtime/node.h"
 

@@ -1,5 +1,5 @@
 /* Nodes that count what another node emits: see kap_node_watch(). */
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 #include "base/mem.h"
 
@@ -11,7 +11,7 @@ struct kap_watch {
 
 void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source)
 {
-    struct kap_node *watched = &n->shard->nodes[source->index];
+    struct kap_node *watched = &n->instance->nodes[source->index];
     if (!watched->watch)
         watched->watch = KAP_NEW(struct kap_watch);
     struct kap_watch *w = watched->watch;
@@ -37,7 +37,7 @@ void kap_watch_forget(struct kap_node *n, struct kap_group *g)
 
 void kap_node_watched(struct kap_node *n, const struct kap_graph_node *source)
 {
-    struct kap_shard *s = n->shard;
+    struct kap_instance *s = n->instance;
     struct kap_node *stream = &s->nodes[source->index];
     if (!s->entered || source->nparents || source->edge != KAP_EDGE_STREAM)
         return;

@@ -1,6 +1,6 @@
 /* The points of a window, with only the columns that the nodes below it read. Functions of one field read these
  * columns directly (kap_node_run.batch_ring). Most combine stored partial results (stream/nodes/sliding.h); median
- * and percentile select a rank (stream/nodes/order.h). Sums and means of floats, stddev and mode read the whole
+ * and percentile select a rank (stream/nodes/quickselect.h). Sums and means of floats, stddev and mode read the whole
  * column each time, so that replicas agree in the last bits, whenever they started. A test compares all of them with
  * a window that is computed point by point. */
 #include "stream/runtime/window_ring.h"

@@ -47,7 +47,7 @@ TEST(work_ends_with_its_block)
 
 static bool ticks(unsigned n)
 {
-    struct kap_watched hung;
+    struct kap_watched_thread hung;
     bool is_fatal = false;
     while (n--)
         is_fatal = kap_watched_tick(&hung);
@@ -56,7 +56,7 @@ static bool ticks(unsigned n)
 
 TEST(a_thread_hangs_when_it_neither_waits_nor_makes_progress)
 {
-    struct kap_watched w = { .name = "the test", .fatal_s = 30 };
+    struct kap_watched_thread w = { .name = "the test", .fatal_s = 30 };
     kap_watched_begin(&w);
     kap_wait_begin("an endpoint");
     assert_false(ticks(100));

@@ -130,7 +130,7 @@ static void send_mail(struct server *s, bool skip_verify, struct kap_error *err)
     const struct kap_smtp_server server = { .url = kap_str(format_address("smtp://", s)),
                                             .from = KAP_STR("kapacitor@example.org"),
                                             .no_verify = skip_verify };
-    struct kap_smtp_answer answer;
+    struct kap_smtp_reply answer;
     (void)kap_smtp_send(&server, &(struct kap_smtp_mail){ { &to, 1 }, KAP_STR("text") }, &(struct kap_handler_env){ 0 },
                         arena, &answer, err);
 }

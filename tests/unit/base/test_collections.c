@@ -3,9 +3,9 @@
 #include "base/heap.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "base/names.h"
+#include "base/name_set.h"
 #include "base/random.h"
-#include "base/small.h"
+#include "base/small_alloc.h"
 #include "base/sym.h"
 #include "base/table.h"
 #include <pthread.h>

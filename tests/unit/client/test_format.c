@@ -167,27 +167,27 @@ TEST(ingress_is_sorted)
 
 TEST(cells_stay_in_their_column)
 {
-    static const struct kap_column columns[] = { { "A", 0, false, false }, { "B", 0, false, false } };
-    struct kap_table *t = kap_table_new(columns, 2);
-    kap_table_row(t, (const char *const[]){ "東京 🔥", "x" });
-    kap_table_row(t, (const char *const[]){ "e\xcc\x81", "y" });
-    kap_table_row(t, (const char *const[]){ "a\n\x1b[2J", "K\xf6ln" });
+    static const struct kap_text_column columns[] = { { "A", 0, false, false }, { "B", 0, false, false } };
+    struct kap_table *t = kap_text_table_new(columns, 2);
+    kap_text_table_row(t, (const char *const[]){ "東京 🔥", "x" });
+    kap_text_table_row(t, (const char *const[]){ "e\xcc\x81", "y" });
+    kap_text_table_row(t, (const char *const[]){ "a\n\x1b[2J", "K\xf6ln" });
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    kap_table_print(t, &out);
+    kap_text_table_print(t, &out);
     STR_EQ(kap_buf_str(&out), "A          B\n東京 🔥    x\ne\xcc\x81          y\na\\n\\x1b[2J K\xef\xbf\xbdln\n");
-    kap_table_free(t);
+    kap_text_table_free(t);
 }
 
 TEST(widths_count_characters)
 {
-    static const struct kap_column columns[] = { { "A", 0, false, false }, { "B", 0, false, false } };
-    struct kap_table *t = kap_table_new(columns, 2);
-    kap_table_row(t, (const char *const[]){ "\xc5\xbc\xc3\xb3\xc5\x82\xc4\x87", "x" });
+    static const struct kap_text_column columns[] = { { "A", 0, false, false }, { "B", 0, false, false } };
+    struct kap_table *t = kap_text_table_new(columns, 2);
+    kap_text_table_row(t, (const char *const[]){ "\xc5\xbc\xc3\xb3\xc5\x82\xc4\x87", "x" });
     struct kap_buf out = { 0 };
-    kap_table_print(t, &out);
+    kap_text_table_print(t, &out);
     STR_EQ(kap_buf_str(&out), "A    B\n\xc5\xbc\xc3\xb3\xc5\x82\xc4\x87 x\n");
     kap_buf_done(&out);
-    kap_table_free(t);
+    kap_text_table_free(t);
 }
 
 TEST(flags_are_read_as_go_reads_them)

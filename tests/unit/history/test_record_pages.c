@@ -4,7 +4,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "history/chapters.h"
+#include "history/blocks.h"
 
 #define NOW (20000 * 24 * KAP_HOUR)
 enum { MEMBERS = 3, EVENTS = 200, SEEDS = 5 };
@@ -12,7 +12,7 @@ enum { MEMBERS = 3, EVENTS = 200, SEEDS = 5 };
 struct member {
     char id[37];
     struct kap_journal *own, *copies;
-    struct kap_chapters *history;
+    struct kap_history_blocks *history;
 };
 
 static struct kap_journal *open_journal(const char *name, int seed, int i)
@@ -51,8 +51,8 @@ static size_t copy_set(struct kap_record_set to, struct kap_record_set from)
 
 static size_t copy(const struct member *to, const struct member *from)
 {
-    (void)copy_set(kap_chapters_changes(to->history), kap_chapters_changes(from->history));
-    return copy_set(kap_chapters_deliveries(to->history), kap_chapters_deliveries(from->history));
+    (void)copy_set(kap_history_blocks_changes(to->history), kap_history_blocks_changes(from->history));
+    return copy_set(kap_history_blocks_deliveries(to->history), kap_history_blocks_deliveries(from->history));
 }
 
 static int64_t time_of(int event)
@@ -87,8 +87,8 @@ static void raise_event(const struct member *members, int event, unsigned presen
                                              .last.at_ns = time_of(event) };
     for (int i = 0; i < MEMBERS; i++)
         if (i == event % MEMBERS || present >> i & 1)
-            kap_chapters_add_change(members[i].history, &alert, false, time_of(event) + i);
-    kap_chapters_add_delivery(members[event % MEMBERS].history, &d);
+            kap_history_blocks_add_change(members[i].history, &alert, false, time_of(event) + i);
+    kap_history_blocks_add_delivery(members[event % MEMBERS].history, &d);
 }
 
 struct seen {
@@ -124,7 +124,7 @@ static void check_member(struct member *members, int i)
         .to_ns = INT64_MAX, .with_absent = true, .present = &members[next].id, .npresent = 1
     };
     struct seen s = { members, &members[i], .latest_ns = time_of(EVENTS) };
-    kap_chapters_read(members[i].history, &(struct kap_history_reader){ &q, &s, see_change, see_delivery });
+    kap_history_blocks_read(members[i].history, &(struct kap_history_reader){ &q, &s, see_change, see_delivery });
     for (int event = 0; event < EVENTS; event++) {
         assert_int_equal(s.changes[event], 1);
         assert_int_equal(s.deliveries[event], event % MEMBERS != next);
@@ -139,7 +139,7 @@ static void run_seed(int seed)
         snprintf(m->id, sizeof m->id, "%036d", i);
         m->own = open_journal("own", seed, i);
         m->copies = open_journal("copies", seed, i);
-        m->history = kap_chapters_new(m->own, m->copies, m->id);
+        m->history = kap_history_blocks_new(m->own, m->copies, m->id);
     }
     for (int event = 0; event < EVENTS; event++) {
         const int dice[] = { seed, event };
@@ -154,7 +154,7 @@ static void run_seed(int seed)
     for (int i = 0; i < MEMBERS; i++)
         check_member(members, i);
     for (int i = 0; i < MEMBERS; i++) {
-        kap_chapters_free(members[i].history);
+        kap_history_blocks_free(members[i].history);
         kap_journal_close(members[i].own);
         kap_journal_close(members[i].copies);
     }
@@ -178,12 +178,12 @@ TEST(damaged_pages_end_nothing)
     size_t n = 0;
     for (int i = 0; i < MEMBERS; i++) {
         members[i].own = open_journal("damaged", 0, i);
-        members[i].history = kap_chapters_new(members[i].own, NULL, "");
+        members[i].history = kap_history_blocks_new(members[i].own, NULL, "");
     }
     raise_event(members, 0, 0);
-    kap_chapters_end(members[0].history);
-    const struct kap_record_set from = kap_chapters_changes(members[0].history),
-                                to = kap_chapters_changes(members[1].history);
+    kap_history_blocks_end(members[0].history);
+    const struct kap_record_set from = kap_history_blocks_changes(members[0].history),
+                                to = kap_history_blocks_changes(members[1].history);
     (void)record_page_read(&from, true, (struct record_range){ 0, INT64_MAX }, &(struct kap_journal_position){ 0 },
                            &page);
     for (size_t i = 0; i < 8 * 100; i++) {
@@ -194,12 +194,12 @@ TEST(damaged_pages_end_nothing)
         kap_free(ranges);
         page.p[i / 8] = (char)(page.p[i / 8] ^ 1 << i % 8);
     }
-    kap_chapters_read(
+    kap_history_blocks_read(
         members[1].history,
         &(struct kap_history_reader){ &(struct kap_history_query){ .to_ns = INT64_MAX }, &n, count_change, NULL });
     assert_true(n > 0);
     for (int i = 0; i < MEMBERS; i++) {
-        kap_chapters_free(members[i].history);
+        kap_history_blocks_free(members[i].history);
         kap_journal_close(members[i].own);
     }
 }

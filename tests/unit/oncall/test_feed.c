@@ -16,7 +16,7 @@ static struct kap_calendar *subscribe(const struct kap_schedule *s, int64_t now_
     const struct kap_duties none = { 0 };
     struct kap_calendar *c;
     struct kap_error err;
-    struct kap_feed feed = kap_feed_begin(&text, s->id, now_ns);
+    struct kap_calendar_feed feed = kap_feed_begin(&text, s->id, now_ns);
     kap_schedule_each_shift(s, none, none, feed.from_ns, feed.to_ns, kap_feed_add, &feed);
     kap_feed_end(&feed);
     for (const char *line = text.p; *line; line = strstr(line, "\r\n") + 2)

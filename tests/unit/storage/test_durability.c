@@ -196,13 +196,15 @@ TEST_WITH(an_operation_that_the_database_gets_later_is_synced_in_the_redo_log, s
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_error err;
-    struct kap_behind *behind;
-    OK(kap_behind_open(path, &schema, (struct kap_behind_times){ .apply_ns = 60 * KAP_MINUTE }, &behind, &err), &err);
+    struct kap_write_behind *behind;
+    OK(kap_write_behind_open(path, &schema, (struct kap_write_behind_times){ .apply_ns = 60 * KAP_MINUTE }, &behind,
+                             &err),
+       &err);
     forget_calls();
-    (void)kap_behind_run(behind, &insertion);
-    OK(kap_behind_flush(behind, &err), &err);
+    (void)kap_write_behind_run(behind, &insertion);
+    OK(kap_write_behind_flush(behind, &err), &err);
     WAIT_UNTIL(is_synced("a.db-redo1"));
-    kap_behind_close(behind);
+    kap_write_behind_close(behind);
 }
 
 /* ---- the segmented log ---- */

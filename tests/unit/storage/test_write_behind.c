@@ -32,44 +32,44 @@ static void done(void *ctx, uint64_t token, enum kap_status status, const struct
         done_failed++;
 }
 
-static void put(struct kap_behind *b, int64_t k, const char *v, const char *name)
+static void put(struct kap_write_behind *b, int64_t k, const char *v, const char *name)
 {
     const struct kap_db_value values[] = { kap_db_int(k), kap_db_blob(kap_str(v)) };
     const struct kap_db_step step = { PUT, 2, values };
-    kap_behind_run(b, &(struct kap_db_operation){ .steps = &step, .n = 1, .name = kap_str(name), .done = done });
+    kap_write_behind_run(b, &(struct kap_db_operation){ .steps = &step, .n = 1, .name = kap_str(name), .done = done });
 }
 
-static void drop(struct kap_behind *b, int64_t k)
+static void drop(struct kap_write_behind *b, int64_t k)
 {
     const struct kap_db_value key = kap_db_int(k);
     const struct kap_db_step step = { DROP, 1, &key };
-    kap_behind_run(b, &(struct kap_db_operation){ .steps = &step, .n = 1 });
+    kap_write_behind_run(b, &(struct kap_db_operation){ .steps = &step, .n = 1 });
 }
 
-static struct kap_behind *open_with(const char *path, int64_t apply_ns)
+static struct kap_write_behind *open_with(const char *path, int64_t apply_ns)
 {
     struct kap_error err;
-    struct kap_behind *b;
-    assert_int_equal(kap_behind_open(path, &schema, (struct kap_behind_times){ LINGER_NS, apply_ns }, &b, &err),
-                     KAP_OK);
+    struct kap_write_behind *b;
+    assert_int_equal(
+        kap_write_behind_open(path, &schema, (struct kap_write_behind_times){ LINGER_NS, apply_ns }, &b, &err), KAP_OK);
     return b;
 }
 
-static struct kap_behind *open_it(const char *path)
+static struct kap_write_behind *open_it(const char *path)
 {
     return open_with(path, APPLY_NS);
 }
 
 /* Changes stay in the log alone until they are settled. */
-static struct kap_behind *open_patient(const char *path)
+static struct kap_write_behind *open_patient(const char *path)
 {
     return open_with(path, KAP_HOUR);
 }
 
-static void flush(struct kap_behind *b)
+static void flush(struct kap_write_behind *b)
 {
     struct kap_error err;
-    assert_int_equal(kap_behind_flush(b, &err), KAP_OK);
+    assert_int_equal(kap_write_behind_flush(b, &err), KAP_OK);
 }
 
 static bool add_row(void *ctx, struct sqlite3_stmt *row)
@@ -82,68 +82,68 @@ static bool add_row(void *ctx, struct sqlite3_stmt *row)
 }
 
 /* What the database has at present. */
-static void assert_rows(struct kap_behind *b, const char *want)
+static void assert_rows(struct kap_write_behind *b, const char *want)
 {
     struct kap_error err;
     char seen[256] = "";
-    assert_int_equal(kap_db_read(kap_behind_db(b), "SELECT k, v FROM t ORDER BY k", NULL, 0, add_row, seen, &err),
+    assert_int_equal(kap_db_read(kap_write_behind_db(b), "SELECT k, v FROM t ORDER BY k", NULL, 0, add_row, seen, &err),
                      KAP_OK);
     assert_string_equal(seen, want);
 }
 
-static void settle(struct kap_behind *b)
+static void settle(struct kap_write_behind *b)
 {
     struct kap_error err;
-    assert_int_equal(kap_behind_settle(b, &err), KAP_OK);
+    assert_int_equal(kap_write_behind_settle(b, &err), KAP_OK);
 }
 
 TEST_WITH(test_what_is_undone_in_time_never_gets_there, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     for (int logged = 0; logged < 2; logged++) { /* undone before it is in the log, or behind */
-        struct kap_behind *b = open_patient(path);
+        struct kap_write_behind *b = open_patient(path);
         done_ok = 0;
         put(b, 1, "old", "one");
         put(b, 2, "two", "two");
         if (logged)
             flush(b);
         put(b, 1, "new", "one");
-        assert_true(kap_behind_take_back(b, KAP_STR("two")));
-        assert_false(kap_behind_take_back(b, KAP_STR("two")));
-        assert_false(kap_behind_take_back(b, KAP_STR("three")));
+        assert_true(kap_write_behind_take_back(b, KAP_STR("two")));
+        assert_false(kap_write_behind_take_back(b, KAP_STR("two")));
+        assert_false(kap_write_behind_take_back(b, KAP_STR("three")));
         flush(b);
         assert_int_equal(done_ok, 3); /* all are answered */
         assert_rows(b, "");
         settle(b);
         assert_rows(b, "1=new;");
-        assert_false(kap_behind_take_back(b, KAP_STR("one")));
+        assert_false(kap_write_behind_take_back(b, KAP_STR("one")));
         drop(b, 1);
         put(b, 3, "three", "");
-        kap_behind_close(b);
+        kap_write_behind_close(b);
         b = open_it(path);
         assert_rows(b, "3=three;");
         drop(b, 3);
-        kap_behind_close(b);
+        kap_write_behind_close(b);
     }
 }
 
-static int count(struct kap_behind *b, const char *sql)
+static int count(struct kap_write_behind *b, const char *sql)
 {
     struct kap_error err;
     char seen[256] = "";
-    assert_int_equal(kap_db_read(kap_behind_db(b), sql, NULL, 0, add_row, seen, &err), KAP_OK);
+    assert_int_equal(kap_db_read(kap_write_behind_db(b), sql, NULL, 0, add_row, seen, &err), KAP_OK);
     return atoi(seen);
 }
 
 TEST_WITH(test_the_database_follows_by_itself, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
-    struct kap_behind *b = open_it(path);
+    struct kap_write_behind *b = open_it(path);
     put(b, 7, "v", "");
     for (int i = 0; i < 20000 && count(b, "SELECT count(*), '' FROM t") == 0; i++)
         usleep(1000);
     assert_rows(b, "7=v;");
-    kap_behind_close(b);
+    kap_write_behind_close(b);
 }
 
 /* Reads numbers from a pipe until `want`, or its end; the last one, or -1. */
@@ -170,7 +170,7 @@ TEST_WITH(test_a_kill_costs_nothing_that_was_answered, make_test_dir, drop_test_
         assert_int_equal(pipe(fds), 0);
         const pid_t child = fork();
         if (child == 0) {
-            struct kap_behind *b = open_it(path);
+            struct kap_write_behind *b = open_it(path);
             for (int64_t k = 0;; k++) {
                 char own[24], old[24];
                 snprintf(own, sizeof own, "%lld", (long long)k);
@@ -181,7 +181,7 @@ TEST_WITH(test_a_kill_costs_nothing_that_was_answered, make_test_dir, drop_test_
                     usleep(50);
                 if (write(fds[1], &k, sizeof k) != sizeof k)
                     _exit(1);
-                if ((k - BEHIND) % KEPT != 0 && k >= BEHIND && !kap_behind_take_back(b, kap_str(old)))
+                if ((k - BEHIND) % KEPT != 0 && k >= BEHIND && !kap_write_behind_take_back(b, kap_str(old)))
                     drop(b, k - BEHIND);
             }
         }
@@ -193,21 +193,21 @@ TEST_WITH(test_a_kill_costs_nothing_that_was_answered, make_test_dir, drop_test_
         const int64_t rest = read_until(fds[0], INT64_MAX);
         const int last = rest < 0 ? 3 * KEPT : (int)rest;
         close(fds[0]);
-        struct kap_behind *b = open_it(path);
+        struct kap_write_behind *b = open_it(path);
         assert_in_range(count(b, "SELECT count(*), '' FROM t WHERE k % 10 = 0"), last / KEPT + 1, last / KEPT + 2);
         assert_in_range(count(b, "SELECT count(*), '' FROM t WHERE k % 10 <> 0"), 0, 2 * BEHIND + 2);
-        kap_behind_close(b);
+        kap_write_behind_close(b);
         b = open_it(path); /* nothing is done twice */
         assert_in_range(count(b, "SELECT count(*), '' FROM t"), last / KEPT + 1, last / KEPT + 4 + 2 * BEHIND);
-        kap_behind_close(b);
+        kap_write_behind_close(b);
     }
 }
 
-static bool turns(struct kap_behind *b, bool failing)
+static bool turns(struct kap_write_behind *b, bool failing)
 {
-    for (int i = 0; i < 20000 && kap_behind_failing(b) != failing; i++)
+    for (int i = 0; i < 20000 && kap_write_behind_failing(b) != failing; i++)
         usleep(1000);
-    return kap_behind_failing(b) == failing;
+    return kap_write_behind_failing(b) == failing;
 }
 
 /* Callers that wait get an error, and all other operations are done later. */
@@ -216,7 +216,7 @@ TEST_WITH(test_a_full_disk_is_reported_and_got_over, make_test_dir, drop_test_di
     KAP_AUTO_FREE char *path = test_path("a.db");
     struct kap_error err;
     signal(SIGXFSZ, SIG_IGN);
-    struct kap_behind *b = open_it(path);
+    struct kap_write_behind *b = open_it(path);
     done_ok = done_failed = 0;
     put(b, 1, "before", "");
     flush(b);
@@ -224,41 +224,41 @@ TEST_WITH(test_a_full_disk_is_reported_and_got_over, make_test_dir, drop_test_di
     put(b, 2, "refused", "");
     drop(b, 1);
     assert_true(turns(b, true));
-    assert_int_equal(kap_behind_flush(b, &err), KAP_EIO);
+    assert_int_equal(kap_write_behind_flush(b, &err), KAP_EIO);
     assert_int_equal(done_ok, 1);
     assert_int_equal(done_failed, 1);
     put(b, 2, "refused with the next attempt", "");
     for (int i = 0; i < 10000 && done_failed < 2; i++)
         usleep(1000);
     assert_int_equal(done_failed, 2);
-    assert_true(kap_behind_failing(b));
-    assert_true(kap_behind_has_queued(b));
+    assert_true(kap_write_behind_failing(b));
+    assert_true(kap_lagging_task_has_queued(b));
     limit_files(RLIM_INFINITY);
     assert_true(turns(b, false));
     put(b, 3, "after", "");
     settle(b);
     assert_rows(b, "3=after;");
-    assert_false(kap_behind_has_queued(b));
+    assert_false(kap_lagging_task_has_queued(b));
 
     limit_files(64);
     put(b, 4, "refused", "");
     assert_true(turns(b, true));
-    kap_behind_close(b); /* comes to an end also then */
+    kap_write_behind_close(b); /* comes to an end also then */
     limit_files(RLIM_INFINITY);
     b = open_it(path);
     assert_int_equal(count(b, "SELECT k, '' FROM t"), 3);
-    kap_behind_close(b);
+    kap_write_behind_close(b);
     signal(SIGXFSZ, SIG_DFL);
 }
 
 /* Closes it, and puts the files back as a crash would leave them now. */
-static void crash(struct kap_behind *b, const char *path)
+static void crash(struct kap_write_behind *b, const char *path)
 {
     KAP_AUTO_FREE char *saved = test_path("saved");
     KAP_AUTO_FREE char *save = kap_asprintf("mkdir -p %s; cp %s* %s", saved, path, saved);
     KAP_AUTO_FREE char *put_back = kap_asprintf("cp %s/* %s; rm -r %s", saved, test_dir, saved);
     assert_int_equal(system(save), 0);
-    kap_behind_close(b);
+    kap_write_behind_close(b);
     assert_int_equal(system(put_back), 0);
 }
 
@@ -266,7 +266,7 @@ static void crash(struct kap_behind *b, const char *path)
 TEST_WITH(test_a_start_on_a_full_disk, make_test_dir, drop_test_dir)
 {
     KAP_AUTO_FREE char *path = test_path("full.db");
-    struct kap_behind *b = open_patient(path);
+    struct kap_write_behind *b = open_patient(path);
     put(b, 1, "settled", "");
     settle(b);
     put(b, 2, "logged", "");
@@ -275,7 +275,7 @@ TEST_WITH(test_a_start_on_a_full_disk, make_test_dir, drop_test_dir)
 
     limit_files(4096);
     b = open_it(path);
-    assert_true(kap_behind_failing(b));
+    assert_true(kap_write_behind_failing(b));
     assert_rows(b, "1=settled;2=logged;");
     drop(b, 1);
     limit_files(RLIM_INFINITY);
@@ -283,10 +283,10 @@ TEST_WITH(test_a_start_on_a_full_disk, make_test_dir, drop_test_dir)
     put(b, 3, "after", "");
     settle(b);
     assert_rows(b, "2=logged;3=after;");
-    kap_behind_close(b);
+    kap_write_behind_close(b);
     b = open_it(path);
     assert_rows(b, "2=logged;3=after;");
-    kap_behind_close(b);
+    kap_write_behind_close(b);
 }
 
 /* The disk has some room, but less than the changes in the log need. */
@@ -296,7 +296,7 @@ TEST_WITH(test_a_start_on_a_nearly_full_disk, make_test_dir, drop_test_dir)
     KAP_AUTO_FREE char *path = test_path("nearly.db"), *large = kap_alloc(LARGE + 1);
     memset(large, 'v', LARGE);
     large[LARGE] = '\0';
-    struct kap_behind *b = open_patient(path);
+    struct kap_write_behind *b = open_patient(path);
     put(b, 1, "settled", "");
     settle(b);
     put(b, 2, large, "");
@@ -305,15 +305,15 @@ TEST_WITH(test_a_start_on_a_nearly_full_disk, make_test_dir, drop_test_dir)
 
     limit_files(150000);
     b = open_it(path);
-    assert_true(kap_behind_failing(b));
+    assert_true(kap_write_behind_failing(b));
     assert_int_equal(count(b, "SELECT count(*), '' FROM t"), 2);
     limit_files(RLIM_INFINITY);
     assert_true(turns(b, false));
     settle(b);
-    kap_behind_close(b);
+    kap_write_behind_close(b);
     b = open_it(path);
     assert_int_equal(count(b, "SELECT length(v), '' FROM t WHERE k = 2"), LARGE);
-    kap_behind_close(b);
+    kap_write_behind_close(b);
 }
 
 static enum kap_status note(void *ctx, struct kap_str sql, const struct kap_db_value *values, size_t n,
@@ -400,7 +400,7 @@ TEST_WITH(test_who_waits_for_room_gets_it, make_test_dir, drop_test_dir)
 {
     enum { TIMES = 66, BYTES = 4 << 20 };
     KAP_AUTO_FREE char *path = test_path("a.db");
-    struct kap_behind *b = open_it(path);
+    struct kap_write_behind *b = open_it(path);
     char *big = kap_alloc(BYTES + 1);
     memset(big, 'x', BYTES);
     big[BYTES] = '\0';
@@ -410,7 +410,7 @@ TEST_WITH(test_who_waits_for_room_gets_it, make_test_dir, drop_test_dir)
     settle(b);
     assert_rows(b, "1=x;");
     kap_free(big);
-    kap_behind_close(b);
+    kap_write_behind_close(b);
 }
 
 int main(void)

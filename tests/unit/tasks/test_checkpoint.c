@@ -6,7 +6,7 @@
 #include "base/version.h"
 #include "stream/engine/engine.h"
 #include "stream/nodes/nodes.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "tasks/checkpoint.h"
 #include "tasks/failing.h"
 #include "tasks/task.h"
@@ -538,7 +538,7 @@ TEST_WITH(damaged_state_starts_empty, setup, teardown)
     count_on(s, 1);
 }
 
-static void fail_node(struct kap_shard *s, void *ctx)
+static void fail_node(struct kap_instance *s, void *ctx)
 {
     kap_node_fail(&s->nodes[0], "a failure of the test");
 }

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "stream/engine/engine.h"
 #include "stream/nodes/nodes.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "stream/runtime/stats.h"
 #include "tasks/internal.h"
 

@@ -431,7 +431,7 @@ TEST_WITH(a_request_follows_the_changes_that_other_members_have_sent, setup, tea
     }
 }
 
-static bool wait_presence(struct server *s, enum kap_task_presence wanted)
+static bool wait_presence(struct server *s, enum kap_replica_status wanted)
 {
     for (int i = 0; i < 20000 && kap_tasks_here(s->tasks, KAP_STR("a")).presence != wanted; i++)
         usleep(1000);
@@ -446,13 +446,13 @@ TEST_WITH(a_task_waits_for_its_state_and_stays_until_others_have_it, setup, tear
     create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
     s->placed = s->seeks = s->gives = true;
     kap_tasks_replace(s->tasks);
-    assert_true(wait_presence(s, KAP_TASK_SEEKING));
+    assert_true(wait_presence(s, KAP_TASK_AWAITING_STATE));
     const struct kap_task_here here = kap_tasks_here(s->tasks, KAP_STR("a"));
-    assert_int_equal(here.presence, KAP_TASK_SEEKING);
+    assert_int_equal(here.presence, KAP_TASK_AWAITING_STATE);
     check_task(s, "a", "executing", "false");
     const struct kap_task_begin empty = { .has_state = true, .run_ns = here.run_ns };
     kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns + 1, &empty); /* of an earlier start */
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_SEEKING);
+    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_AWAITING_STATE);
     kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns, &empty);
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
     check_task(s, "a", "executing", "true");
@@ -476,7 +476,7 @@ TEST_WITH(a_task_waits_for_its_state_and_stays_until_others_have_it, setup, tear
     /* disabled while it waits */
     s->placed = true;
     kap_tasks_replace(s->tasks);
-    assert_true(wait_presence(s, KAP_TASK_SEEKING));
+    assert_true(wait_presence(s, KAP_TASK_AWAITING_STATE));
     update(s, "a", "{\"status\": \"disabled\"}");
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_ABSENT);
     kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns, &empty);
@@ -493,7 +493,7 @@ TEST_WITH(a_task_that_is_changed_while_it_seeks_goes_on_seeking, setup, teardown
     now_ns += 1;
     update(s, "a", "{\"reload\": true}");
     const struct kap_task_here here = kap_tasks_here(s->tasks, KAP_STR("a"));
-    assert_int_equal(here.presence, KAP_TASK_SEEKING);
+    assert_int_equal(here.presence, KAP_TASK_AWAITING_STATE);
     assert_int_equal(here.sought_ns, first_ns);
     assert_true(here.run_ns > first_ns);
     struct kap_task_begin from = { .has_state = true, .run_ns = first_ns };
@@ -546,7 +546,7 @@ TEST_WITH(a_task_that_missed_input_seeks_again, setup, teardown)
     create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
     s->seeks = true;
     kap_tasks_seek_again(s->tasks, KAP_STR("a"));
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_SEEKING);
+    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_AWAITING_STATE);
     kap_tasks_seek_again(s->tasks, KAP_STR("a"));
     kap_tasks_begin(s->tasks, KAP_STR("a"), kap_tasks_here(s->tasks, KAP_STR("a")).run_ns,
                     &(struct kap_task_begin){ 0 });

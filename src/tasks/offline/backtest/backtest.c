@@ -5,14 +5,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/influxdb/influxdb.h"
-#include "stream/nodes/alert_needs.h"
+#include "stream/nodes/alert_fields.h"
 #include "stream/nodes/nodes.h"
 
 #define SILENCE_NS (30 * KAP_S) /* of InfluxDB; other backtests wait meanwhile */
 
 struct test {
     struct kap_backtest b; /* with the databases of the first script */
-    struct kap_quiet_registry quiet;
+    struct kap_muted_registry quiet;
     struct kap_script_graph *scripts; /* those given, then one for each value */
     struct kap_graph **graphs;
     size_t n;
@@ -115,7 +115,7 @@ static void free_test(struct test *t)
     kap_free((void *)t->graphs);
     kap_free(t->scripts);
     kap_columns_done(&t->of_handlers);
-    kap_quiet_registry_done(&t->quiet);
+    kap_muted_registry_done(&t->quiet);
     kap_arena_free(t->arena);
 }
 
@@ -128,7 +128,7 @@ enum kap_status kap_backtest_run(const struct kap_backtest *b, json_t **ret, str
         kap_influxdb_only_read(b->influxdb);
         kap_influxdb_limit_silence(b->influxdb, SILENCE_NS);
     }
-    kap_quiet_registry_init(&t.quiet, b->registry);
+    kap_muted_registry_init(&t.quiet, b->registry);
     enum kap_status st = make_scripts(&t, err);
     if (st == KAP_OK)
         st = run(&t, ret, err);

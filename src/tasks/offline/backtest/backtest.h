@@ -1,6 +1,6 @@
 /* Backtests: what a rule would have sent on data of the past, beside another rule and beside itself with other values of a var.
  *
- * Each rule runs on a rig of its own (stream/runtime/rig.h), all on the same points. Nothing leaves the process: handlers are counted,
+ * Each rule runs on a rig of its own (stream/runtime/offline_runner.h), all on the same points. Nothing leaves the process: handlers are counted,
  * writes, posts and files of handlers are not made. See docs/guides/backtest.md.
  *
  * Ownership: all is borrowed for the call. Threads: one backtest at a time in the process, as it listens to the log. */

@@ -175,7 +175,8 @@ static void on_batch_point(void *ctx, const struct kap_point *p)
 
 /* --- life --- */
 
-struct kap_rule_curve *kap_rule_curve_new(const struct kap_backtest *b, const struct kap_graph *g, struct kap_rig *rig)
+struct kap_rule_curve *kap_rule_curve_new(const struct kap_backtest *b, const struct kap_graph *g,
+                                          struct kap_runner *rig)
 {
     size_t i = 0;
     while (i < g->n && !is_of_kind(g->nodes[i], &kap_node_alert))
@@ -191,7 +192,7 @@ struct kap_rule_curve *kap_rule_curve_new(const struct kap_backtest *b, const st
     const struct kap_capture capture = {
         .point = on_point, .begin = on_begin, .batch_point = on_batch_point, .ctx = c
     };
-    kap_rig_capture(rig, source->name, &capture);
+    kap_runner_capture(rig, source->name, &capture);
     return c;
 }
 

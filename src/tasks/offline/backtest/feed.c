@@ -10,7 +10,7 @@
 
 /* --- the rules --- */
 
-void kap_feed_init(struct kap_feed *f, struct kap_backtest *b, const struct kap_quiet_registry *quiet,
+void kap_feed_init(struct kap_feed *f, struct kap_backtest *b, const struct kap_muted_registry *quiet,
                    struct kap_graph **graphs, size_t n)
 {
     *f = (struct kap_feed){ .b = b, .quiet = quiet, .graphs = graphs, .n = n, .start_ns = NO_TIME };

@@ -9,15 +9,15 @@
 
 #define NO_TIME INT64_MIN
 
-/* --- handler types that cannot send (quiet.c) --- */
+/* --- handler types that cannot send (compaction.c) --- */
 
-struct kap_quiet_registry {
+struct kap_muted_registry {
     struct kap_registry registry;
     struct kap_handler_type *types; /* copies */
     const struct kap_handler_type **list;
 };
-void kap_quiet_registry_init(struct kap_quiet_registry *q, const struct kap_registry *from);
-void kap_quiet_registry_done(struct kap_quiet_registry *q);
+void kap_muted_registry_init(struct kap_muted_registry *q, const struct kap_registry *from);
+void kap_muted_registry_done(struct kap_muted_registry *q);
 
 /* --- one rule on its rig (rule.c) --- */
 
@@ -58,7 +58,7 @@ struct kap_rule_result {
 };
 
 /* Takes a reference of the graph. */
-enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_quiet_registry *q, struct kap_graph *graph,
+enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_muted_registry *q, struct kap_graph *graph,
                              struct kap_str task, int64_t start_ns, struct kap_rule **ret, struct kap_error *err);
 void kap_rule_free(struct kap_rule *r); /* NULL is fine */
 /* Records the values that the rule compares with its limits. Called before the first point. */
@@ -80,7 +80,7 @@ struct kap_past_points; /* inputs/backfill/points.h */
 
 struct kap_feed {
     struct kap_backtest *b; /* its range may be shortened */
-    const struct kap_quiet_registry *quiet;
+    const struct kap_muted_registry *quiet;
     struct kap_graph **graphs;
     size_t n;
     struct kap_rule **rules;       /* one for each graph; NULL before kap_feed_start_rules() */
@@ -97,7 +97,7 @@ struct kap_feed {
     json_t *left_out;          /* see kap_feed_note() */
 };
 /* feed.c */
-void kap_feed_init(struct kap_feed *f, struct kap_backtest *b, const struct kap_quiet_registry *quiet,
+void kap_feed_init(struct kap_feed *f, struct kap_backtest *b, const struct kap_muted_registry *quiet,
                    struct kap_graph **graphs, size_t n);
 /* Runs the rules on all data, to the end of the range. */
 enum kap_status kap_feed_run(struct kap_feed *f, struct kap_error *err);
@@ -142,7 +142,7 @@ struct kap_script_graph {
     struct kap_tick_vars declared; /* with the values that they have in this rule */
 };
 /* `changed`: a var with another value; NULL: none. Refused: what cannot be run on the past. */
-enum kap_status kap_script_graph_make(const struct kap_backtest *b, const struct kap_quiet_registry *q,
+enum kap_status kap_script_graph_make(const struct kap_backtest *b, const struct kap_muted_registry *q,
                                       const struct kap_backtest_script *s, const struct kap_tick_var *changed,
                                       struct kap_script_graph *ret, struct kap_error *err);
 void kap_script_graph_done(struct kap_script_graph *s);

@@ -4,7 +4,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "inputs/backfill/sources.h"
-#include "stream/runtime/reach.h"
+#include "stream/runtime/lookback.h"
 
 #define LEAD_NS \
     (10 * KAP_MINUTE)        /* with full nodes before the range, so that alerts have their levels when it begins */
@@ -62,9 +62,9 @@ static enum kap_status find_lead(const struct kap_feed *f, const struct kap_past
     int64_t interval_ns = 1;
     *ret = 0;
     for (size_t i = 0; i < f->n; i++) {
-        if (interval_ns == 1 && kap_graph_reach_all(f->graphs[i], 1).counts_points)
+        if (interval_ns == 1 && kap_graph_lookback_all(f->graphs[i], 1).counts_points)
             KAP_TRY(find_interval(f->b, s, &interval_ns, err));
-        const struct kap_graph_reach reach = kap_graph_reach_all(f->graphs[i], interval_ns);
+        const struct kap_graph_lookback reach = kap_graph_lookback_all(f->graphs[i], interval_ns);
         const int64_t most_ns = INT64_MAX / 4;
         *ret = KAP_MAX(*ret, KAP_MIN(reach.ns, most_ns) + 2 * KAP_MIN(reach.interval_ns, most_ns) + LEAD_NS);
         if (i == 0 && reach.unlimited)

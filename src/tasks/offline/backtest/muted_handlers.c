@@ -13,10 +13,10 @@ static void make_quiet(struct kap_handler_type *t)
     t->build = NULL;
     t->send = NULL;
     t->send_many = NULL;
-    t->foresee = NULL;
+    t->precheck = NULL;
 }
 
-void kap_quiet_registry_init(struct kap_quiet_registry *q, const struct kap_registry *from)
+void kap_muted_registry_init(struct kap_muted_registry *q, const struct kap_registry *from)
 {
     size_t n = 0;
     while (from->handlers && from->handlers[n])
@@ -32,7 +32,7 @@ void kap_quiet_registry_init(struct kap_quiet_registry *q, const struct kap_regi
     q->registry.handlers = q->list;
 }
 
-void kap_quiet_registry_done(struct kap_quiet_registry *q)
+void kap_muted_registry_done(struct kap_muted_registry *q)
 {
     kap_free(q->types);
     kap_free((void *)q->list);

@@ -5,7 +5,7 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 #include "inputs/batch/source.h"
-#include "stream/runtime/reach.h"
+#include "stream/runtime/lookback.h"
 
 #define QUERIES_MAX 1500           /* of a rule within the range, and of a node before it */
 #define PROMETHEUS_TICKS_MAX 50000 /* the same for queryProm, whose ticks share range queries: a week at 15 s fits */
@@ -78,7 +78,7 @@ static void shorten(const struct asking *a)
 /* What the nodes need before the range. A query with an offset reads that much of the past itself. */
 static int64_t reach_of(const struct asking *a, size_t rule)
 {
-    const int64_t reach_ns = kap_graph_reach_all(a->feed->graphs[rule], 1).ns;
+    const int64_t reach_ns = kap_graph_lookback_all(a->feed->graphs[rule], 1).ns;
     int64_t offset_ns = 0;
     for (size_t i = 0; i < a->n; i++)
         if (a->v[i].rule == rule)

@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
-#include "stream/nodes/alert_needs.h"
+#include "stream/nodes/alert_fields.h"
 #include "tasks/offline/backtest/curve.h"
 
 #define ALERTS_MAX 5000 /* listed one by one */

@@ -7,8 +7,8 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "stream/runtime/rig.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/offline_runner.h"
+#include "stream/runtime/instance.h"
 
 struct lane { /* of a handler that combines alerts */
     struct kap_messages *messages;
@@ -26,7 +26,7 @@ struct kap_rule {
     struct kap_graph *graph;
     struct kap_services services;
     struct kap_rule_topics *topics;
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     struct kap_rule_curve *curve;
     struct kap_arena *arena;
     struct kap_rule_alert *alerts;
@@ -157,8 +157,8 @@ static void on_notification(void *ctx, const struct kap_event *ev, const struct 
         return;
     }
     const struct lane *l = lane_of(r, to, handler);
-    count_messages(r, handler, kap_messages_send(l->messages, kap_rig_now(r->rig)));
-    kap_messages_add(l->messages, ev->id, kap_rig_now(r->rig));
+    count_messages(r, handler, kap_messages_send(l->messages, kap_runner_now(r->rig)));
+    kap_messages_add(l->messages, ev->id, kap_runner_now(r->rig));
 }
 
 /* For a node with .topic() the same event comes again, for that topic. */
@@ -170,7 +170,7 @@ static void on_alert(void *ctx, struct kap_event *ev)
     r->result.events += is_own;
     if (is_own && !ends)
         note_alert(r, ev);
-    kap_rule_topics_collect(r->topics, ev, kap_rig_now(r->rig));
+    kap_rule_topics_collect(r->topics, ev, kap_runner_now(r->rig));
     if (!ev->origin && ends)
         note_alert(r, ev);
 }
@@ -209,7 +209,7 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (level != KAP_LOG_ERROR || running != r || (r->result.error.n && !r->is_error_old))
         return;
-    kap_rig_error_text(msg, kvs, &text);
+    kap_runner_error_text(msg, kvs, &text);
     r->is_error_old = false;
     r->result.error = kap_arena_str(r->arena, kap_buf_str(&text));
 }
@@ -220,7 +220,7 @@ static int64_t received(const struct kap_node *n)
 {
     int64_t sum = 0;
     for (size_t i = 0; i < n->gn->nparents; i++) {
-        const struct kap_node *parent = &n->shard->nodes[n->gn->parents[i]->index];
+        const struct kap_node *parent = &n->instance->nodes[n->gn->parents[i]->index];
         for (size_t k = 0; k < parent->nout; k++)
             sum += parent->out[k].to == n ? kap_counter_get(&parent->out[k].count) : 0;
     }
@@ -229,7 +229,7 @@ static int64_t received(const struct kap_node *n)
 
 static void suspect_all(struct kap_rule *r)
 {
-    const struct kap_shard *s = kap_rig_shard(r->rig);
+    const struct kap_instance *s = kap_runner_instance(r->rig);
     r->suspects = kap_realloc(r->suspects, (s->n + 1) * sizeof *r->suspects);
     r->nsuspects = 0;
     for (size_t i = 0; i < s->n; i++) {
@@ -269,7 +269,7 @@ static void set_services(struct kap_rule *r)
     r->services.http = http;
 }
 
-enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_quiet_registry *q, struct kap_graph *graph,
+enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_muted_registry *q, struct kap_graph *graph,
                              struct kap_str task, int64_t start_ns, struct kap_rule **ret, struct kap_error *err)
 {
     struct kap_rule *r = KAP_NEW(struct kap_rule);
@@ -280,11 +280,11 @@ enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_quie
     r->open = kap_map_new();
     r->log = kap_log_subscribe(on_log, r);
     set_services(r);
-    const struct kap_rig_options options = { .task = task, .services = &r->services, .now_ns = start_ns };
+    const struct kap_runner_options options = { .task = task, .services = &r->services, .now_ns = start_ns };
     enum kap_status st = kap_rule_topics_new(b, q->list, on_notification, r, &r->topics, err);
     running = r;
     if (st == KAP_OK)
-        st = kap_rig_new(graph, &options, &r->rig, err);
+        st = kap_runner_new(graph, &options, &r->rig, err);
     running = NULL;
     if (st != KAP_OK) {
         kap_rule_free(r);
@@ -300,7 +300,7 @@ void kap_rule_free(struct kap_rule *r)
 {
     if (!r)
         return;
-    kap_rig_free(r->rig);
+    kap_runner_free(r->rig);
     kap_rule_curve_free(r->curve);
     kap_rule_topics_free(r->topics);
     kap_log_unsubscribe(r->log);
@@ -330,7 +330,7 @@ void kap_rule_record_curve(struct kap_rule *r)
 static void come_to(struct kap_rule *r, int64_t ns)
 {
     running = r;
-    kap_rig_come_to(r->rig, ns);
+    kap_runner_come_to(r->rig, ns);
     kap_rule_topics_tick(r->topics, ns);
 }
 
@@ -338,20 +338,20 @@ static enum kap_status check(struct kap_rule *r, struct kap_error *err)
 {
     review_suspects(r);
     running = NULL;
-    return kap_rig_check(r->rig, err);
+    return kap_runner_check(r->rig, err);
 }
 
 enum kap_status kap_rule_point(struct kap_rule *r, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
     come_to(r, clock_ns);
-    kap_rig_point(r->rig, NULL, p);
+    kap_runner_point(r->rig, NULL, p);
     return check(r, err);
 }
 
 enum kap_status kap_rule_block(struct kap_rule *r, const char *node, const struct kap_block *b, struct kap_error *err)
 {
     come_to(r, b->time_ns);
-    kap_rig_block(r->rig, node, b);
+    kap_runner_block(r->rig, node, b);
     return check(r, err);
 }
 
@@ -359,14 +359,14 @@ enum kap_status kap_rule_answered(struct kap_rule *r, const char *node, int64_t 
                                   struct kap_error *err)
 {
     come_to(r, time_ns);
-    kap_rig_answered(r->rig, node, batch_ns);
-    kap_rig_progress(r->rig, node, time_ns + 1);
+    kap_runner_answered(r->rig, node, batch_ns);
+    kap_runner_progress(r->rig, node, time_ns + 1);
     return check(r, err);
 }
 
 static uint64_t count_errors(const struct kap_rule *r)
 {
-    const struct kap_shard *s = kap_rig_shard(r->rig);
+    const struct kap_instance *s = kap_runner_instance(r->rig);
     uint64_t n = 0;
     for (size_t i = 0; i < s->n; i++)
         n += (uint64_t)kap_counter_get(&s->nodes[i].errors);
@@ -390,7 +390,7 @@ static void drop_ended_alerts(struct kap_rule *r)
 
 enum kap_status kap_rule_count_from(struct kap_rule *r, int64_t time_ns, struct kap_error *err)
 {
-    come_to(r, KAP_MAX(time_ns - 1, kap_rig_now(r->rig)));
+    come_to(r, KAP_MAX(time_ns - 1, kap_runner_now(r->rig)));
     KAP_TRY(check(r, err));
     send_messages(r, time_ns);
     drop_ended_alerts(r);
@@ -406,7 +406,7 @@ enum kap_status kap_rule_count_from(struct kap_rule *r, int64_t time_ns, struct 
 enum kap_status kap_rule_finish(struct kap_rule *r, int64_t end_ns, struct kap_error *err)
 {
     come_to(r, end_ns);
-    kap_rig_finish(r->rig);
+    kap_runner_finish(r->rig);
     KAP_TRY(check(r, err));
     send_messages(r, INT64_MAX);
     for (size_t i = 0; i < r->nalerts; i++)

@@ -88,7 +88,7 @@ static void set_dbrps(const struct kap_backtest *b, struct kap_tick_script *scri
 
 /* --- the whole --- */
 
-static enum kap_status evaluate(const struct kap_quiet_registry *q, struct kap_tick_script *script,
+static enum kap_status evaluate(const struct kap_muted_registry *q, struct kap_tick_script *script,
                                 const struct kap_tick_vars *vars, struct kap_script_graph *ret, struct kap_error *err)
 {
     struct kap_tick_hint hint = { 0 };
@@ -102,7 +102,7 @@ static enum kap_status evaluate(const struct kap_quiet_registry *q, struct kap_t
     return KAP_EINVAL;
 }
 
-enum kap_status kap_script_graph_make(const struct kap_backtest *b, const struct kap_quiet_registry *q,
+enum kap_status kap_script_graph_make(const struct kap_backtest *b, const struct kap_muted_registry *q,
                                       const struct kap_backtest_script *s, const struct kap_tick_var *changed,
                                       struct kap_script_graph *ret, struct kap_error *err)
 {

@@ -3,7 +3,7 @@
 #define KAP_TASKS_OFFLINE_REPLAY_INTERNAL_H
 
 #include "base/map.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "net/influxdb/query.h"
 #include "tasks/offline/replay/recording.h"
 #include "tasks/offline/replay/replay.h"
@@ -33,7 +33,7 @@ struct kap_job {
     char *path;                  /* of the recording; NULL: none */
     enum kap_task_type recorded; /* what is in it */
     bool unfinished;             /* it was still being recorded when the replay was asked for */
-    struct kap_rig *rig;         /* while a replay runs; under the owner's lock */
+    struct kap_runner *rig;      /* while a replay runs; under the owner's lock */
     void *rest;                  /* run.c's: what outlives the run for a while */
     bool listens;                /* a stream recording has begun; under the owner's lock */
     bool is_deleted; /* its entry was deleted or replaced, so it publishes nothing; under the owner's lock */

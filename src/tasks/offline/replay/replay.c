@@ -431,7 +431,7 @@ bool kap_replay_running(struct kap_replays *r, struct kap_str id, struct kap_str
         found = job->rig && !job->is_deleted && kap_str_eq(job->replay.id, id) && kap_str_eq(job->replay.task, task);
         if (!found)
             continue;
-        kap_rig_stats(job->rig, ret);
+        kap_runner_stats(job->rig, ret);
         *graph = kap_graph_ref(job->task.graph);
     }
     kap_unlock(&r->lock);

@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "stream/nodes/query_prom.h"
-#include "stream/runtime/rig.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/offline_runner.h"
+#include "stream/runtime/instance.h"
 #include "inputs/batch/source.h"
 
 #include <time.h>
@@ -24,7 +24,7 @@ struct run {
     struct kap_job *job;
     struct kap_services services; /* the real ones but for a few; ctx is this */
     const struct kap_services *real;
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     bool recording_time, real_clock, started;
     int64_t zero_ns;                       /* when it began */
     int64_t shift_ns;                      /* from the data's time to that of the replay */
@@ -43,7 +43,7 @@ static struct kap_str scope_of(const struct run *r)
     return kap_str_is(r->job->replay.id, "main") ? KAP_STR("main-replay") : r->job->replay.id;
 }
 
-static bool alert_restore(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret)
+static bool alert_restore(void *ctx, const struct kap_alert_lookup *who, struct kap_event_state *ret)
 {
     const struct run *r = ctx;
     return r->real->alert_restore && r->real->alert_restore(r->real->ctx, who, ret);
@@ -142,13 +142,13 @@ static enum kap_status scale_check(void *ctx, const char *service, struct kap_st
     return r->real->scale_check(r->real->ctx, service, cluster, err);
 }
 
-static enum kap_status scale_get(void *ctx, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+static enum kap_status scale_get(void *ctx, const struct kap_scale_target *what, int64_t *ret, struct kap_error *err)
 {
     const struct run *r = ctx;
     return r->real->scale_get(r->real->ctx, what, ret, err);
 }
 
-static enum kap_status scale_set(void *ctx, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
+static enum kap_status scale_set(void *ctx, const struct kap_scale_target *what, int64_t copies, struct kap_error *err)
 {
     const struct run *r = ctx;
     return r->real->scale_set(r->real->ctx, what, copies, err);
@@ -207,7 +207,7 @@ static enum kap_status stopped(const struct run *r, struct kap_error *err)
 static void publish_outputs(struct run *r)
 {
     const int64_t now_ns = kap_clock_mono(r->job->owner->opt.clock);
-    struct kap_shard *s = kap_rig_shard(r->rig);
+    struct kap_instance *s = kap_runner_instance(r->rig);
     if (now_ns - r->published_ns < SLEEP_NS)
         return;
     r->published_ns = now_ns;
@@ -220,14 +220,14 @@ static void publish_outputs(struct run *r)
 static enum kap_status come_to(struct run *r, int64_t data_ns, int64_t shown_ns, struct kap_error *err)
 {
     if (!r->real_clock) {
-        kap_rig_advance(r->rig, shown_ns);
+        kap_runner_advance(r->rig, shown_ns);
         publish_outputs(r);
         return stopped(r, err);
     }
     const struct kap_clock *clock = r->job->owner->opt.clock;
     for (;;) {
         const int64_t now_ns = kap_clock_wall(clock), left_ns = data_ns + r->shift_ns - now_ns;
-        kap_rig_advance(r->rig, now_ns);
+        kap_runner_advance(r->rig, now_ns);
         publish_outputs(r);
         KAP_TRY(stopped(r, err));
         if (left_ns <= 0)
@@ -237,7 +237,7 @@ static enum kap_status come_to(struct run *r, int64_t data_ns, int64_t shown_ns,
 }
 
 /* To those who ask how the run gets on; NULL: it does not run any more. */
-static void show_rig(struct run *r, struct kap_rig *rig)
+static void show_runner(struct run *r, struct kap_runner *rig)
 {
     kap_lock(&r->job->owner->lock);
     r->job->rig = rig;
@@ -251,15 +251,15 @@ static enum kap_status begin(struct run *r, int64_t data_ns, struct kap_error *e
         return KAP_OK;
     r->started = true;
     r->shift_ns = r->zero_ns - data_ns;
-    const struct kap_rig_options options = {
+    const struct kap_runner_options options = {
         .task = r->job->replay.task,
         .run = scope_of(r),
         .services = &r->services,
         .now_ns = r->real_clock || !r->recording_time ? r->zero_ns : data_ns,
     };
-    if (kap_rig_new(r->job->task.graph, &options, &r->rig, err) != KAP_OK)
+    if (kap_runner_new(r->job->task.graph, &options, &r->rig, err) != KAP_OK)
         return kap_wrap(err, "task start");
-    show_rig(r, r->rig);
+    show_runner(r, r->rig);
     return KAP_OK;
 }
 
@@ -273,8 +273,8 @@ static enum kap_status feed_at(void *ctx, const struct kap_point *p, int64_t clo
     struct kap_point shown = *p;
     shown.time_ns += shift_ns;
     KAP_TRY(come_to(r, clock_ns, clock_ns + shift_ns, err));
-    kap_rig_point(r->rig, NULL, &shown);
-    return kap_rig_settle(r->rig, err);
+    kap_runner_point(r->rig, NULL, &shown);
+    return kap_runner_settle(r->rig, err);
 }
 
 static enum kap_status feed_point(void *ctx, const struct kap_point *p, struct kap_error *err)
@@ -305,8 +305,8 @@ static enum kap_status feed_prometheus(struct run *r, const char *node, struct k
         b->time_ns += r->shift_ns;
     }
     KAP_TRY(come_to(r, data_ns, b->time_ns, err));
-    kap_rig_block(r->rig, node, b);
-    return kap_rig_settle(r->rig, err);
+    kap_runner_block(r->rig, node, b);
+    return kap_runner_settle(r->rig, err);
 }
 
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
@@ -330,8 +330,8 @@ static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, 
         KAP_TRY(come_to(r, last_data_ns, b->time_ns, err));
     }
     r->batch_ns = b->time_ns;
-    kap_rig_block(r->rig, r->queries[query]->name, b);
-    return kap_rig_settle(r->rig, err);
+    kap_runner_block(r->rig, r->queries[query]->name, b);
+    return kap_runner_settle(r->rig, err);
 }
 
 static enum kap_status take_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
@@ -385,7 +385,7 @@ static void take_stats(const struct run *r, struct kap_buf *out)
 {
     struct kap_task_stats stats;
     struct kap_json j;
-    kap_rig_stats(r->rig, &stats);
+    kap_runner_stats(r->rig, &stats);
     kap_json_init(&j, out, false);
     kap_task_stats_json(&stats, &j);
     kap_task_stats_done(&stats);
@@ -411,9 +411,9 @@ static enum kap_status play_to_end(struct run *r, struct kap_buf *stats, struct 
         return strncmp(err->msg, "task start: ", 12) == 0 ? err->status : kap_wrap(err, "running replay");
     KAP_TRY(begin(r, r->zero_ns, err)); /* nothing came */
     take_stats(r, stats);
-    kap_rig_finish(r->rig);
+    kap_runner_finish(r->rig);
     kap_influxdb_settle(r->job->owner->opt.influxdb, SETTLE_NS);
-    if (kap_rig_settle(r->rig, err) != KAP_OK)
+    if (kap_runner_settle(r->rig, err) != KAP_OK)
         return kap_wrap(err, "task run");
     return KAP_OK;
 }
@@ -432,8 +432,8 @@ enum kap_status kap_job_replay(struct kap_job *job, struct kap_buf *stats, struc
     set_services(r);
     r->queries = kap_batch_source_nodes(job->task.graph, &r->nqueries);
     const enum kap_status st = play_to_end(r, stats, err);
-    show_rig(r, NULL);
-    kap_rig_free(r->rig);
+    show_runner(r, NULL);
+    kap_runner_free(r->rig);
     kap_free((void *)r->queries);
     job->rest = r;
     return st;

@@ -3,7 +3,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/data/line.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -321,7 +321,7 @@ static int64_t clock_of(const struct kap_srpl_reader *r, const struct kap_point 
     struct kap_point next = *p;
     if (r->given < r->batch.n)
         kap_line_batch_point(&r->batch, r->given, &room, &next);
-    return kap_rig_clock_at(p->time_ns, next.time_ns);
+    return kap_runner_clock_at(p->time_ns, next.time_ns);
 }
 
 enum kap_status kap_srpl_each(const char *path, kap_srpl_fn fn, void *ctx, struct kap_error *err)

@@ -13,12 +13,12 @@
 #include "base/mem.h"
 #include "inputs/batch/source.h"
 #include "base/data/line.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "tasks/offline/replay/recording.h"
 
 struct feeding {
-    const struct kap_trial_case *c;
-    struct kap_rig *rig;
+    const struct kap_task_test_case *c;
+    struct kap_runner *rig;
     int64_t start_ns;
     const char *const *queries;                   /* names of the query nodes */
     const struct kap_graph_node *const *recorded; /* they, in the order of recordings */
@@ -138,7 +138,7 @@ static int64_t clock_at(const struct feeding *f, int64_t time_ns)
     int64_t next_ns;
     while (next_line(&rest, &line))
         if (!is_word(line, "advance") && split_time(f, line, &before, &next_ns))
-            return kap_rig_clock_at(time_ns, next_ns);
+            return kap_runner_clock_at(time_ns, next_ns);
     return time_ns;
 }
 
@@ -151,11 +151,11 @@ static enum kap_status end_series(struct feeding *f, struct kap_error *err)
     if (f->lines.n == 0)
         return KAP_OK;
     dims_of(f->series, &name, &dims);
-    const enum kap_status st = kap_rig_write_batch(f->rig, f->node, kap_buf_str(&name).p, f->batch_ns,
-                                                   kap_buf_str(&dims).p, f->lines.p, err);
+    const enum kap_status st = kap_runner_write_batch(f->rig, f->node, kap_buf_str(&name).p, f->batch_ns,
+                                                      kap_buf_str(&dims).p, f->lines.p, err);
     kap_buf_reset(&f->lines);
     KAP_TRY(st);
-    return kap_rig_check(f->rig, err);
+    return kap_runner_check(f->rig, err);
 }
 
 /* The query was answered, be it without a row. */
@@ -164,9 +164,9 @@ static enum kap_status end_batch(struct feeding *f, struct kap_error *err)
     KAP_TRY(end_series(f, err));
     if (!f->in_batch)
         return KAP_OK;
-    kap_rig_answered(f->rig, f->node, f->batch_ns);
-    kap_rig_progress(f->rig, f->node, f->batch_ns + 1);
-    return kap_rig_check(f->rig, err);
+    kap_runner_answered(f->rig, f->node, f->batch_ns);
+    kap_runner_progress(f->rig, f->node, f->batch_ns + 1);
+    return kap_runner_check(f->rig, err);
 }
 
 static enum kap_status begin_batch(struct feeding *f, struct kap_str rest, struct kap_error *err)
@@ -183,23 +183,23 @@ static enum kap_status begin_batch(struct feeding *f, struct kap_str rest, struc
     if (!f->node)
         return kap_fail(err, KAP_EINVAL, "there is no query %.*s", KAP_STR_ARG(rest));
     f->in_batch = true;
-    kap_rig_come_to(f->rig, f->batch_ns);
+    kap_runner_come_to(f->rig, f->batch_ns);
     return KAP_OK;
 }
 
 static enum kap_status feed_line(struct feeding *f, struct kap_str line, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    int64_t ns = kap_rig_now(f->rig);
+    int64_t ns = kap_runner_now(f->rig);
     const bool has_time = split_time(f, line, &line, &ns);
     kap_buf_addf(&text, "%.*s %lld\n", KAP_STR_ARG(line), (long long)ns);
     if (!f->in_batch) {
         if (f->nqueries)
             return kap_fail(err, KAP_EINVAL, "data of a batch task needs a line 'batch TIME' above it");
-        if (has_time && ns > kap_rig_now(f->rig))
-            kap_rig_come_to(f->rig, clock_at(f, ns));
-        KAP_TRY(kap_rig_write(f->rig, f->c->db, f->c->rp, text.p, err));
-        return kap_rig_check(f->rig, err);
+        if (has_time && ns > kap_runner_now(f->rig))
+            kap_runner_come_to(f->rig, clock_at(f, ns));
+        KAP_TRY(kap_runner_write(f->rig, f->c->db, f->c->rp, text.p, err));
+        return kap_runner_check(f->rig, err);
     }
     if (!kap_str_eq(f->series, series_of(line)))
         KAP_TRY(end_series(f, err));
@@ -220,8 +220,8 @@ static enum kap_status feed_text_line(struct feeding *f, struct kap_str line, st
     KAP_TRY(end_series(f, err));
     (void)word(&line);
     KAP_TRY(kap_duration_parse_influx(line, &ns, err));
-    kap_rig_advance(f->rig, kap_rig_now(f->rig) + ns);
-    return kap_rig_check(f->rig, err);
+    kap_runner_advance(f->rig, kap_runner_now(f->rig) + ns);
+    return kap_runner_check(f->rig, err);
 }
 
 static enum kap_status feed_text(struct feeding *f, struct kap_error *err)
@@ -239,17 +239,17 @@ static enum kap_status feed_text(struct feeding *f, struct kap_error *err)
 static enum kap_status feed_point(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
     const struct feeding *f = ctx;
-    kap_rig_come_to(f->rig, clock_ns);
-    kap_rig_point(f->rig, NULL, p);
-    return kap_rig_check(f->rig, err);
+    kap_runner_come_to(f->rig, clock_ns);
+    kap_runner_point(f->rig, NULL, p);
+    return kap_runner_check(f->rig, err);
 }
 
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
     const struct feeding *f = ctx;
-    kap_rig_come_to(f->rig, b->time_ns);
-    kap_rig_block(f->rig, f->recorded[query]->name, b);
-    return kap_rig_check(f->rig, err);
+    kap_runner_come_to(f->rig, b->time_ns);
+    kap_runner_block(f->rig, f->recorded[query]->name, b);
+    return kap_runner_check(f->rig, err);
 }
 
 static enum kap_status feed_batches(struct feeding *f, struct kap_error *err)
@@ -280,7 +280,7 @@ static enum kap_status feed_recording(struct feeding *f, struct kap_error *err)
 
 /* --- the whole --- */
 
-enum kap_status kap_trial_start(const struct kap_trial_case *c, int64_t *ret_ns, struct kap_error *err)
+enum kap_status kap_task_test_start(const struct kap_task_test_case *c, int64_t *ret_ns, struct kap_error *err)
 {
     const struct feeding f = { .c = c };
     struct kap_str rest = c->data, line;
@@ -309,8 +309,8 @@ enum kap_status kap_trial_start(const struct kap_trial_case *c, int64_t *ret_ns,
     return KAP_OK;
 }
 
-enum kap_status kap_trial_feed(const struct kap_trial_case *c, const struct kap_graph *graph, struct kap_rig *rig,
-                               int64_t start_ns, struct kap_error *err)
+enum kap_status kap_task_test_feed(const struct kap_task_test_case *c, const struct kap_graph *graph,
+                                   struct kap_runner *rig, int64_t start_ns, struct kap_error *err)
 {
     const char **queries = KAP_ARRAY(const char *, graph->n + 1);
     size_t n;
@@ -326,8 +326,8 @@ enum kap_status kap_trial_feed(const struct kap_trial_case *c, const struct kap_
             kap_wrap(err, "%s", c->recording);
     }
     if (st == KAP_OK && c->advance_ns) {
-        kap_rig_advance(rig, kap_rig_now(rig) + c->advance_ns);
-        st = kap_rig_check(rig, err);
+        kap_runner_advance(rig, kap_runner_now(rig) + c->advance_ns);
+        st = kap_runner_check(rig, err);
     }
     kap_buf_done(&f.lines);
     kap_free((void *)queries);

@@ -21,7 +21,7 @@ static struct kap_lines split(struct kap_str text)
     return l;
 }
 
-bool kap_trial_same(struct kap_str want, struct kap_str got)
+bool kap_task_test_same(struct kap_str want, struct kap_str got)
 {
     struct kap_lines a = split(want), b = split(got);
     bool same = a.n == b.n;
@@ -32,7 +32,7 @@ bool kap_trial_same(struct kap_str want, struct kap_str got)
     return same;
 }
 
-void kap_trial_diff(struct kap_str want, struct kap_str got, bool color, struct kap_buf *out)
+void kap_task_test_diff(struct kap_str want, struct kap_str got, bool color, struct kap_buf *out)
 {
     struct kap_lines a = split(want), b = split(got);
     struct kap_diff d = kap_diff(&a, &b, 3);

@@ -3,6 +3,6 @@ sources += files(
     'diff.c',
     'run.c',
     'spec.c',
-    'trial.c',
+    'task_test.c',
     'update.c',
 )

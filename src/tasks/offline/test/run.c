@@ -10,43 +10,44 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "base/data/line.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 
 struct run {
-    const struct kap_trial_case *c;
+    const struct kap_task_test_case *c;
     struct kap_graph *graph;
     struct kap_topics *topics; /* for inhibition */
-    struct kap_trial_outputs *out;
+    struct kap_task_test_outputs *out;
     struct kap_services services;
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     struct kap_field *fields; /* sorted */
     size_t cap;
 };
 
 /* --- outputs --- */
 
-static struct kap_trial_output *output_of(struct kap_trial_outputs *o, enum kap_trial_kind kind, struct kap_str key)
+static struct kap_task_test_output *output_of(struct kap_task_test_outputs *o, enum kap_task_test_kind kind,
+                                              struct kap_str key)
 {
     for (size_t i = 0; i < o->n; i++)
         if (o->v[i].kind == kind && kap_str_eq(o->v[i].key, key))
             return &o->v[i];
     o->v = kap_realloc(o->v, (o->n + 1) * sizeof *o->v);
-    o->v[o->n] = (struct kap_trial_output){ .kind = kind, .key = kap_arena_str(o->arena, key) };
+    o->v[o->n] = (struct kap_task_test_output){ .kind = kind, .key = kap_arena_str(o->arena, key) };
     return &o->v[o->n++];
 }
 
-static struct kap_buf *text_of(struct run *r, enum kap_trial_kind kind, struct kap_str key)
+static struct kap_buf *text_of(struct run *r, enum kap_task_test_kind kind, struct kap_str key)
 {
     return &output_of(r->out, kind, key)->text;
 }
 
-void kap_trial_outputs_done(struct kap_trial_outputs *o)
+void kap_task_test_outputs_done(struct kap_task_test_outputs *o)
 {
     for (size_t i = 0; i < o->n; i++)
         kap_buf_done(&o->v[i].text);
     kap_free(o->v);
     kap_arena_free(o->arena);
-    *o = (struct kap_trial_outputs){ 0 };
+    *o = (struct kap_task_test_outputs){ 0 };
 }
 
 /* On one line, and such that YAML can hold it. */
@@ -113,13 +114,13 @@ struct watched { /* a node whose points are wanted */
 static void on_point(void *ctx, const struct kap_point *p)
 {
     const struct watched *w = ctx;
-    add_point(w->r, "", p, text_of(w->r, KAP_TRIAL_POINTS, w->node));
+    add_point(w->r, "", p, text_of(w->r, KAP_TASK_TEST_POINTS, w->node));
 }
 
 static void on_begin(void *ctx, const struct kap_batch_begin *begin)
 {
     const struct watched *w = ctx;
-    struct kap_buf *b = text_of(w->r, KAP_TRIAL_POINTS, w->node);
+    struct kap_buf *b = text_of(w->r, KAP_TASK_TEST_POINTS, w->node);
     kap_buf_adds(b, "batch ");
     kap_time_rfc3339nano(b, begin->time_ns);
     kap_buf_addf(b, " %s", begin->name->s);
@@ -134,20 +135,20 @@ static void on_begin(void *ctx, const struct kap_batch_begin *begin)
 static void on_batch_point(void *ctx, const struct kap_point *p)
 {
     const struct watched *w = ctx;
-    add_point(w->r, "  ", p, text_of(w->r, KAP_TRIAL_POINTS, w->node));
+    add_point(w->r, "  ", p, text_of(w->r, KAP_TASK_TEST_POINTS, w->node));
 }
 
 static enum kap_status watch(struct run *r, struct kap_str node, struct kap_error *err)
 {
     KAP_AUTO_FREE char *name = kap_strndup(node.p, node.n);
-    if (!kap_rig_node(r->rig, name))
+    if (!kap_runner_node(r->rig, name))
         return kap_fail(err, KAP_EINVAL, "expect: points: there is no node %s", name);
     struct watched *w = KAP_ARENA_NEW(r->out->arena, struct watched);
     *w = (struct watched){ r, node };
     const struct kap_capture capture = {
         .ctx = w, .point = on_point, .begin = on_begin, .batch_point = on_batch_point
     };
-    kap_rig_capture(r->rig, name, &capture);
+    kap_runner_capture(r->rig, name, &capture);
     return KAP_OK;
 }
 
@@ -155,7 +156,7 @@ static enum kap_status watch(struct run *r, struct kap_str node, struct kap_erro
 static enum kap_status watch_all(struct run *r, struct kap_error *err)
 {
     for (size_t i = 0; i < r->c->nexpect; i++)
-        if (r->c->expect[i].kind == KAP_TRIAL_POINTS)
+        if (r->c->expect[i].kind == KAP_TASK_TEST_POINTS)
             KAP_TRY(watch(r, r->c->expect[i].key, err));
     return KAP_OK;
 }
@@ -202,9 +203,9 @@ static void on_alert(void *ctx, struct kap_event *ev)
     struct run *r = ctx;
     if (is_held(r, ev) || ev->quiet)
         return;
-    struct kap_buf *b = text_of(r, KAP_TRIAL_ALERTS, KAP_STR(""));
+    struct kap_buf *b = text_of(r, KAP_TASK_TEST_ALERTS, KAP_STR(""));
     if (ev->origin) {
-        if (r->c->with & KAP_TRIAL_TOPIC)
+        if (r->c->with & KAP_TASK_TEST_TOPIC)
             add_more(b, "topic", ev->topic);
         return;
     }
@@ -214,20 +215,20 @@ static void on_alert(void *ctx, struct kap_event *ev)
     kap_buf_adds(b, ": ");
     add_plain(b, ev->message);
     kap_buf_addc(b, '\n');
-    if (r->c->with & KAP_TRIAL_NODE)
+    if (r->c->with & KAP_TASK_TEST_NODE)
         add_more(b, "node", ev->node);
-    if (r->c->with & KAP_TRIAL_PREVIOUS)
+    if (r->c->with & KAP_TASK_TEST_PREVIOUS)
         add_more(b, "previous", kap_str(kap_level_name(ev->previous)));
-    if (r->c->with & KAP_TRIAL_DURATION) {
+    if (r->c->with & KAP_TASK_TEST_DURATION) {
         KAP_AUTO_BUF struct kap_buf d = { 0 };
         kap_duration_format_go(&d, ev->duration_ns);
         add_more(b, "duration", kap_buf_str(&d));
     }
-    if (r->c->with & KAP_TRIAL_DETAILS) {
+    if (r->c->with & KAP_TASK_TEST_DETAILS) {
         KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
         add_more(b, "details", kap_event_details(ev, arena));
     }
-    if (r->c->with & KAP_TRIAL_DATA)
+    if (r->c->with & KAP_TASK_TEST_DATA)
         add_data(b, ev);
 }
 
@@ -281,7 +282,7 @@ static void add_series(struct kap_buf *b, json_t *series)
 static void on_publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
 {
     struct run *r = ctx;
-    struct kap_buf *b = text_of(r, KAP_TRIAL_HTTP_OUT, endpoint);
+    struct kap_buf *b = text_of(r, KAP_TASK_TEST_HTTP_OUT, endpoint);
     json_t *tree = ok ? json_loadb(json.p, json.n, 0, NULL) : NULL;
     size_t i;
     json_t *series;
@@ -294,7 +295,7 @@ static void on_publish(void *ctx, struct kap_str task, struct kap_str endpoint, 
 
 static enum kap_status on_write(void *ctx, const struct kap_influxdb_lines *w, struct kap_error *err)
 {
-    struct kap_buf *b = text_of(ctx, KAP_TRIAL_WRITES, KAP_STR(""));
+    struct kap_buf *b = text_of(ctx, KAP_TASK_TEST_WRITES, KAP_STR(""));
     kap_buf_addf(b, "%.*s%s%.*s.%.*s:\n", KAP_STR_ARG(w->cluster), w->cluster.n ? "/" : "", KAP_STR_ARG(w->db),
                  KAP_STR_ARG(w->rp));
     add_lines(b, "  ", w->lines);
@@ -304,7 +305,7 @@ static enum kap_status on_write(void *ctx, const struct kap_influxdb_lines *w, s
 static void on_http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
     struct run *r = ctx;
-    struct kap_buf *b = text_of(r, KAP_TRIAL_HTTP, KAP_STR(""));
+    struct kap_buf *b = text_of(r, KAP_TASK_TEST_HTTP, KAP_STR(""));
     kap_buf_addf(b, "%s ", req->method);
     add_plain(b, req->url);
     kap_buf_addc(b, '\n');
@@ -317,7 +318,7 @@ static void on_http(void *ctx, const struct kap_http_request *req, struct kap_ht
 static enum kap_status on_loopback(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
                                    struct kap_error *err)
 {
-    kap_rig_loop(((const struct run *)ctx)->rig, p);
+    kap_runner_loop(((const struct run *)ctx)->rig, p);
     return KAP_OK;
 }
 
@@ -328,8 +329,8 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (level != KAP_LOG_ERROR)
         return;
-    struct kap_buf *b = text_of(ctx, KAP_TRIAL_ERRORS, KAP_STR(""));
-    kap_rig_error_text(msg, kvs, &text);
+    struct kap_buf *b = text_of(ctx, KAP_TASK_TEST_ERRORS, KAP_STR(""));
+    kap_runner_error_text(msg, kvs, &text);
     add_plain(b, kap_buf_str(&text));
     kap_buf_addc(b, '\n');
 }
@@ -353,27 +354,27 @@ static void set_services(struct run *r)
 static enum kap_status play(struct run *r, struct kap_error *err)
 {
     int64_t start_ns;
-    KAP_TRY(kap_trial_start(r->c, &start_ns, err));
-    const struct kap_rig_options o = { .services = &r->services, .now_ns = start_ns };
-    if (kap_rig_new(r->graph, &o, &r->rig, err) != KAP_OK)
+    KAP_TRY(kap_task_test_start(r->c, &start_ns, err));
+    const struct kap_runner_options o = { .services = &r->services, .now_ns = start_ns };
+    if (kap_runner_new(r->graph, &o, &r->rig, err) != KAP_OK)
         return kap_wrap(err, "the task cannot start");
     KAP_TRY(watch_all(r, err));
-    KAP_TRY(kap_trial_feed(r->c, r->graph, r->rig, start_ns, err));
-    kap_rig_finish(r->rig);
-    return kap_rig_check(r->rig, err);
+    KAP_TRY(kap_task_test_feed(r->c, r->graph, r->rig, start_ns, err));
+    kap_runner_finish(r->rig);
+    return kap_runner_check(r->rig, err);
 }
 
-enum kap_status kap_trial_run(const struct kap_trial_case *c, struct kap_graph *graph, struct kap_trial_outputs *ret,
-                              struct kap_error *err)
+enum kap_status kap_task_test_run(const struct kap_task_test_case *c, struct kap_graph *graph,
+                                  struct kap_task_test_outputs *ret, struct kap_error *err)
 {
     struct run r = { .c = c, .graph = graph, .out = ret, .topics = kap_topics_new(&(struct kap_topics_options){ 0 }) };
-    *ret = (struct kap_trial_outputs){ .arena = kap_arena_new() };
+    *ret = (struct kap_task_test_outputs){ .arena = kap_arena_new() };
     for (size_t i = 0; i < c->nexpect; i++)
         (void)output_of(ret, c->expect[i].kind, c->expect[i].key);
     set_services(&r);
     const int handle = kap_log_subscribe(on_log, &r);
     const enum kap_status st = play(&r, err);
-    kap_rig_free(r.rig);
+    kap_runner_free(r.rig);
     kap_log_unsubscribe(handle);
     kap_topics_free(r.topics);
     kap_free(r.fields);

@@ -11,25 +11,25 @@
 
 #define DEFAULT_START_NS (INT64_C(1577836800) * 1000000000) /* 2020-01-01T00:00:00Z */
 
-static const char *const kind_names[KAP_TRIAL_KINDS] = {
-    [KAP_TRIAL_ALERTS] = "alerts", [KAP_TRIAL_POINTS] = "points", [KAP_TRIAL_HTTP_OUT] = "http-out",
-    [KAP_TRIAL_WRITES] = "writes", [KAP_TRIAL_HTTP] = "http",     [KAP_TRIAL_ERRORS] = "errors",
+static const char *const kind_names[KAP_TASK_TEST_KINDS] = {
+    [KAP_TASK_TEST_ALERTS] = "alerts", [KAP_TASK_TEST_POINTS] = "points", [KAP_TASK_TEST_HTTP_OUT] = "http-out",
+    [KAP_TASK_TEST_WRITES] = "writes", [KAP_TASK_TEST_HTTP] = "http",     [KAP_TASK_TEST_ERRORS] = "errors",
 };
 
-const char *kap_trial_kind_name(enum kap_trial_kind kind)
+const char *kap_task_test_kind_name(enum kap_task_test_kind kind)
 {
     return kind_names[kind];
 }
 
-bool kap_trial_kind_has_keys(enum kap_trial_kind kind)
+bool kap_task_test_kind_has_keys(enum kap_task_test_kind kind)
 {
-    return kind == KAP_TRIAL_POINTS || kind == KAP_TRIAL_HTTP_OUT;
+    return kind == KAP_TASK_TEST_POINTS || kind == KAP_TASK_TEST_HTTP_OUT;
 }
 
 /* --- files --- */
 
 struct reading {
-    struct kap_trial_spec *s;
+    struct kap_task_test_spec *s;
     const struct kap_registry *registry;
     const char *path;
     struct kap_buf *out;
@@ -50,14 +50,14 @@ static enum kap_status read_text(const struct reading *r, read_fn read, const ch
                                  struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_TRY(read(path, KAP_TRIAL_FILE_BYTES, &text, err));
+    KAP_TRY(read(path, KAP_TASK_TEST_FILE_BYTES, &text, err));
     *ret = kap_arena_str(r->s->arena, kap_buf_str(&text));
     return KAP_OK;
 }
 
 static enum kap_status read_tree(const char *path, struct kap_buf *text, json_t **ret, struct kap_error *err)
 {
-    KAP_TRY(kap_text_read_file(path, KAP_TRIAL_FILE_BYTES, text, err));
+    KAP_TRY(kap_text_read_file(path, KAP_TASK_TEST_FILE_BYTES, text, err));
     if (kap_yaml_read(kap_buf_str(text), NULL, ret, err) != KAP_OK)
         return kap_wrap(err, "%s", path);
     return KAP_OK;
@@ -110,46 +110,47 @@ static enum kap_status get_duration(const json_t *object, const char *where, con
 
 /* --- cases --- */
 
-static enum kap_status add_expectation(struct kap_trial_case *c, const char *where, enum kap_trial_kind kind,
+static enum kap_status add_expectation(struct kap_task_test_case *c, const char *where, enum kap_task_test_kind kind,
                                        struct kap_str key, const json_t *v, struct kap_error *err)
 {
     if (!json_is_string(v) && !json_is_null(v))
         return kap_fail(err, KAP_EINVAL, "%s: expect: %s%s%.*s must be a text", where, kind_names[kind],
                         key.n ? ": " : "", KAP_STR_ARG(key));
     c->expect = kap_realloc(c->expect, (c->nexpect + 1) * sizeof *c->expect);
-    c->expect[c->nexpect++] = (struct kap_trial_expectation){
+    c->expect[c->nexpect++] = (struct kap_task_test_expectation){
         kind, key, json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("")
     };
     return KAP_OK;
 }
 
-static enum kap_status read_expect(struct kap_trial_case *c, const char *where, const json_t *expect,
+static enum kap_status read_expect(struct kap_task_test_case *c, const char *where, const json_t *expect,
                                    struct kap_error *err)
 {
     if (expect == NULL || json_is_null(expect))
         return KAP_OK;
     if (!json_is_object(expect))
         return kap_fail(err, KAP_EINVAL, "%s: expect must have keys", where);
-    KAP_TRY(check_keys(expect, where, kind_names, KAP_TRIAL_KINDS, err));
-    for (int kind = 0; kind < KAP_TRIAL_KINDS; kind++) {
+    KAP_TRY(check_keys(expect, where, kind_names, KAP_TASK_TEST_KINDS, err));
+    for (int kind = 0; kind < KAP_TASK_TEST_KINDS; kind++) {
         json_t *v = json_object_get(expect, kind_names[kind]);
         const char *key;
         json_t *text;
         if (v == NULL)
             continue;
-        if (!kap_trial_kind_has_keys(kind)) {
+        if (!kap_task_test_kind_has_keys(kind)) {
             KAP_TRY(add_expectation(c, where, kind, KAP_STR(""), v, err));
             continue;
         }
         if (!json_is_object(v) || json_object_size(v) == 0)
             return kap_fail(err, KAP_EINVAL, "%s: expect: %s must have keys: the names of %s", where, kind_names[kind],
-                            kind == KAP_TRIAL_POINTS ? "nodes" : "endpoints");
+                            kind == KAP_TASK_TEST_POINTS ? "nodes" : "endpoints");
         json_object_foreach(v, key, text) KAP_TRY(add_expectation(c, where, kind, kap_str(key), text, err));
     }
     return KAP_OK;
 }
 
-static enum kap_status read_with(struct kap_trial_case *c, const char *where, const json_t *list, struct kap_error *err)
+static enum kap_status read_with(struct kap_task_test_case *c, const char *where, const json_t *list,
+                                 struct kap_error *err)
 {
     static const char *const names[] = { "details", "duration", "node", "topic", "previous", "data" };
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -167,7 +168,7 @@ static enum kap_status read_with(struct kap_trial_case *c, const char *where, co
     return KAP_OK;
 }
 
-static enum kap_status read_source(const struct reading *r, struct kap_trial_case *c, const char *where,
+static enum kap_status read_source(const struct reading *r, struct kap_task_test_case *c, const char *where,
                                    const json_t *json, struct kap_error *err)
 {
     struct kap_str file = { 0 }, recording = { 0 }, database = { 0 }, policy = { 0 };
@@ -189,8 +190,8 @@ static enum kap_status read_source(const struct reading *r, struct kap_trial_cas
     return KAP_OK;
 }
 
-static enum kap_status read_case(const struct reading *r, struct kap_trial_case *c, size_t number, const json_t *json,
-                                 struct kap_error *err)
+static enum kap_status read_case(const struct reading *r, struct kap_task_test_case *c, size_t number,
+                                 const json_t *json, struct kap_error *err)
 {
     static const char *const keys[] = {
         "name",      "start",   "data",    "file",        "recording", "database", "retention-policy",
@@ -374,7 +375,7 @@ static enum kap_status compile(const struct reading *r, struct kap_error *err)
 static enum kap_status read_all(const struct reading *r, struct kap_error *err)
 {
     static const char *const keys[] = { "script", "task", "type", "dbrps", "vars", "cases" };
-    struct kap_trial_spec *s = r->s;
+    struct kap_task_test_spec *s = r->s;
     KAP_TRY(read_tree(r->path, &s->text, &s->tree, err));
     if (!json_is_object(s->tree))
         return kap_fail(err, KAP_EINVAL, "%s: the file must have keys: script and cases", r->path);
@@ -382,7 +383,7 @@ static enum kap_status read_all(const struct reading *r, struct kap_error *err)
     const json_t *cases = json_object_get(s->tree, "cases");
     if (!json_is_array(cases) || json_array_size(cases) == 0)
         return kap_fail(err, KAP_EINVAL, "%s: cases must be a list of at least one", r->path);
-    s->cases = KAP_ARRAY(struct kap_trial_case, json_array_size(cases));
+    s->cases = KAP_ARRAY(struct kap_task_test_case, json_array_size(cases));
     for (size_t i = 0; i < json_array_size(cases); i++) {
         s->ncases++;
         KAP_TRY(read_case(r, &s->cases[i], i, json_array_get(cases, i), err));
@@ -390,18 +391,18 @@ static enum kap_status read_all(const struct reading *r, struct kap_error *err)
     return compile(r, err);
 }
 
-enum kap_status kap_trial_spec_read(const char *path, const struct kap_registry *registry, struct kap_trial_spec *ret,
-                                    struct kap_buf *out, struct kap_error *err)
+enum kap_status kap_task_test_spec_read(const char *path, const struct kap_registry *registry,
+                                        struct kap_task_test_spec *ret, struct kap_buf *out, struct kap_error *err)
 {
-    *ret = (struct kap_trial_spec){ .arena = kap_arena_new() };
+    *ret = (struct kap_task_test_spec){ .arena = kap_arena_new() };
     const struct reading r = { ret, registry, path, out };
     const enum kap_status st = read_all(&r, err);
     if (st != KAP_OK)
-        kap_trial_spec_done(ret);
+        kap_task_test_spec_done(ret);
     return st;
 }
 
-void kap_trial_spec_done(struct kap_trial_spec *s)
+void kap_task_test_spec_done(struct kap_task_test_spec *s)
 {
     for (size_t i = 0; i < s->ncases; i++)
         kap_free(s->cases[i].expect);
@@ -410,5 +411,5 @@ void kap_trial_spec_done(struct kap_trial_spec *s)
     json_decref(s->tree);
     kap_buf_done(&s->text);
     kap_arena_free(s->arena);
-    *s = (struct kap_trial_spec){ 0 };
+    *s = (struct kap_task_test_spec){ 0 };
 }

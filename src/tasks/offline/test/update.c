@@ -16,7 +16,7 @@ struct level {
 };
 
 struct place { /* of the text of an expectation: bytes */
-    const struct kap_trial_edit *edit;
+    const struct kap_task_test_edit *edit;
     size_t from, to, column;
     bool flow;
 };
@@ -26,7 +26,7 @@ struct finding {
     struct kap_arena *arena;
     struct level levels[DEPTH_MAX];
     size_t depth;
-    const struct kap_trial_edit *edits;
+    const struct kap_task_test_edit *edits;
     size_t nedits;
     struct place *places;
     size_t n;
@@ -48,17 +48,17 @@ static bool at_key(const struct level *l, const char *name)
 }
 
 /* cases / number / expect / kind (/ key) */
-static const struct kap_trial_edit *edit_here(const struct finding *f)
+static const struct kap_task_test_edit *edit_here(const struct finding *f)
 {
     const struct level *l = f->levels;
     if (f->depth < 4 || f->depth > 5 || !at_key(&l[0], "cases") || l[1].is_map || !at_key(&l[2], "expect") ||
         !l[3].is_map)
         return NULL;
     for (size_t i = 0; i < f->nedits; i++) {
-        const struct kap_trial_edit *e = &f->edits[i];
-        if (e->number != l[1].item || !at_key(&l[3], kap_trial_kind_name(e->kind)))
+        const struct kap_task_test_edit *e = &f->edits[i];
+        if (e->number != l[1].item || !at_key(&l[3], kap_task_test_kind_name(e->kind)))
             continue;
-        if (kap_trial_kind_has_keys(e->kind) ? f->depth == 5 && kap_str_eq(l[4].key, e->key) : f->depth == 4)
+        if (kap_task_test_kind_has_keys(e->kind) ? f->depth == 5 && kap_str_eq(l[4].key, e->key) : f->depth == 4)
             return e;
     }
     return NULL;
@@ -84,7 +84,7 @@ static void take_scalar(struct finding *f, const yaml_event_t *e)
         l->have_key = true;
         return;
     }
-    const struct kap_trial_edit *edit = edit_here(f);
+    const struct kap_task_test_edit *edit = edit_here(f);
     if (edit)
         f->places[f->n++] = (struct place){ edit, byte_at(f->file, e->start_mark.index),
                                             byte_at(f->file, e->end_mark.index), l->column, l->flow };
@@ -138,7 +138,7 @@ static enum kap_status find_places(struct finding *f, struct kap_error *err)
     return st;
 }
 
-void kap_trial_block(struct kap_str text, size_t column, struct kap_buf *out)
+void kap_task_test_block(struct kap_str text, size_t column, struct kap_buf *out)
 {
     if (text.n == 0) {
         kap_buf_adds(out, "''");
@@ -190,7 +190,7 @@ static void replace(const struct finding *f, struct kap_buf *out)
         }
         const struct kap_str remark = remark_at(f->file, p->from, to);
         KAP_AUTO_BUF struct kap_buf block = { 0 };
-        kap_trial_block(p->edit->text, p->column, &block);
+        kap_task_test_block(p->edit->text, p->column, &block);
         const size_t sign = p->edit->text.n ? 1 : block.n; /* '|', or all of '' */
         kap_buf_addn(out, block.p, sign);
         kap_buf_add(out, remark);
@@ -201,8 +201,8 @@ static void replace(const struct finding *f, struct kap_buf *out)
     kap_buf_addn(out, f->file.p + at, f->file.n - at);
 }
 
-enum kap_status kap_trial_update(struct kap_str file, const struct kap_trial_edit *edits, size_t n, struct kap_buf *out,
-                                 struct kap_error *err)
+enum kap_status kap_task_test_update(struct kap_str file, const struct kap_task_test_edit *edits, size_t n,
+                                     struct kap_buf *out, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct finding f = { .file = file, .arena = arena, .edits = edits, .nedits = n };

@@ -5,7 +5,7 @@
 
 #include "alerts/notify/event_template.h"
 #include "alerts/notify/http_send.h"
-#include "base/blocked.h"
+#include "base/blocked_addresses.h"
 #include "alerts/handlers/mail.h"
 #include "alerts/handlers/markup.h"
 
@@ -643,7 +643,7 @@ TEST(data_are_no_templates)
 }
 
 /* One alert for each level: it ends when the event has another level. Without an alert table all other levels are ended;
- * state/test_owed.c tests which ones the table chooses. */
+ * state/test_due_notifications.c tests which ones the table chooses. */
 TEST(alertmanager_keeps_and_ends)
 {
     static const char options[] = "{\"labels\":{\"team\":\"{{ index .Tags \\\"h\\\" }}\",\"as\":\"{{ .Level }}\"}}";

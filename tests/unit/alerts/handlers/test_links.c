@@ -2,7 +2,7 @@
 #include "made.h"
 #include "test.h"
 
-#include "alerts/notify/answer.h"
+#include "alerts/notify/action_link.h"
 #include "alerts/notify/link.h"
 #include "alerts/handlers/limits.h"
 #include "alerts/handlers/mail.h"
@@ -97,7 +97,7 @@ TEST(without_console_url_there_are_none)
     for (size_t i = 0; i < KAP_COUNT(services); i++) {
         const char *body = body_of(&services[i], "", KAP_LEVEL_CRITICAL, &m);
         contains(&services[i], body, "/alerts/t/", false);
-        contains(&services[i], body, KAP_ANSWER_PATH, false);
+        contains(&services[i], body, KAP_ACTION_LINK_PATH, false);
         kap_arena_free(m.arena);
     }
 }
@@ -107,7 +107,7 @@ TEST(a_recovery_needs_no_answer)
     struct made m;
     for (size_t i = 0; i < KAP_COUNT(services); i++) {
         const char *body = body_of(&services[i], "http://kap-a:9092", KAP_LEVEL_OK, &m);
-        contains(&services[i], body, KAP_ANSWER_PATH, false);
+        contains(&services[i], body, KAP_ACTION_LINK_PATH, false);
         kap_arena_free(m.arena);
     }
 }

@@ -3,7 +3,7 @@
 
 #include "made.h"
 
-#include "alerts/notify/sent.h"
+#include "alerts/notify/sent_content.h"
 #include "base/mem.h"
 
 enum { LEAST = 20 }; /* kinds that use HTTP */

@@ -64,21 +64,22 @@ static void place(struct kap_incidents *x, int rule, int h, int64_t begun_s)
     char host[8], rack[8];
     name_host(h, host);
     snprintf(rack, sizeof rack, "r%d", rack_of(h));
-    struct kap_place places[] = { { KAP_STR("rack"), kap_str(rack), RACK },
-                                  { KAP_STR("site"), h < AMS ? KAP_STR("ams") : KAP_STR("fra"), h < AMS ? AMS : FRA } };
-    kap_problem_pack(&(struct kap_problem){ .topic = kap_sym_c(rules[rule]),
-                                            .task = kap_sym_c(rules[rule]),
-                                            .node = kap_sym_c("alert2"),
-                                            .id = kap_str(host),
-                                            .host_tag = kap_sym_c("host"),
-                                            .host = kap_str(host),
-                                            .level = KAP_LEVEL_CRITICAL,
-                                            .begun_ns = (NOON_S + begun_s) * KAP_S,
-                                            .by = KAP_STR(""),
-                                            .note = KAP_STR(""),
-                                            .hosts = HOSTS,
-                                            .places = places,
-                                            .nplaces = KAP_COUNT(places) },
+    struct kap_location places[] = { { KAP_STR("rack"), kap_str(rack), RACK },
+                                     { KAP_STR("site"), h < AMS ? KAP_STR("ams") : KAP_STR("fra"),
+                                       h < AMS ? AMS : FRA } };
+    kap_problem_pack(&(struct kap_incident_alert){ .topic = kap_sym_c(rules[rule]),
+                                                   .task = kap_sym_c(rules[rule]),
+                                                   .node = kap_sym_c("alert2"),
+                                                   .id = kap_str(host),
+                                                   .host_tag = kap_sym_c("host"),
+                                                   .host = kap_str(host),
+                                                   .level = KAP_LEVEL_CRITICAL,
+                                                   .begun_ns = (NOON_S + begun_s) * KAP_S,
+                                                   .by = KAP_STR(""),
+                                                   .note = KAP_STR(""),
+                                                   .hosts = HOSTS,
+                                                   .places = places,
+                                                   .nplaces = KAP_COUNT(places) },
                      &packed);
     assert_int_equal(kap_incidents_unpack(x, &(struct kap_str){ packed.p, packed.n }, 1), 1);
 }
@@ -201,7 +202,7 @@ TEST(an_alert_that_comes_back_continues_its_incident)
     kap_incidents_free(x);
 }
 
-static bool exists(void *ctx, const struct kap_problem *p)
+static bool exists(void *ctx, const struct kap_incident_alert *p)
 {
     return !kap_str_is(p->id, ctx);
 }

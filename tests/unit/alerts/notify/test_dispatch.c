@@ -662,7 +662,7 @@ TEST(events_are_sent_in_order)
     rig_close(&r);
 }
 
-static const struct kap_caution none;
+static const struct kap_reachability_rule none;
 
 static void begin_asking(struct rig *r)
 {
@@ -722,7 +722,7 @@ TEST(isolated_members_wait_for_a_stable_network)
 {
     struct rig r;
     rig_open_still(&r, false);
-    const struct kap_caution caution = { 20 * KAP_MS, still_ns };
+    const struct kap_reachability_rule caution = { 20 * KAP_MS, still_ns };
     kap_dispatch_lease(r.d, INT64_MAX, &caution);
     struct http_sink *s = sink_open(0);
     define(&r, "h", "http", s->port, 0);

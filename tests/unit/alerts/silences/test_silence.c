@@ -28,7 +28,7 @@ static void count(void *ctx, const struct kap_silence *s)
     ++*(int *)ctx;
 }
 
-static int holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_marks *marks,
+static int holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_timestamps *marks,
                    int64_t now_ns)
 {
     int n = 0;
@@ -281,7 +281,7 @@ TEST(acknowledgements_last_until_ok)
     struct kap_silence s = silence(taken); /* created after 1000 s */
     kap_silences_put(ss, &s);
     const int64_t now = 2000 * KAP_S;
-    const struct kap_alert_marks first = { .began_ns = 900 * KAP_S }, next = { .began_ns = 1100 * KAP_S };
+    const struct kap_alert_timestamps first = { .began_ns = 900 * KAP_S }, next = { .began_ns = 1100 * KAP_S };
     assert_true(holding(ss, warn, &first, now));
     assert_false(holding(ss, other, &first, now)); /* an ID is not a pattern */
     assert_false(holding(ss, crit, &first, now));
@@ -315,7 +315,7 @@ TEST(acknowledgements_end_when_the_alert_gets_worse)
     struct kap_event *warn = sample_event("t", "x", KAP_LEVEL_WARNING),
                      *crit = sample_event("t", "x", KAP_LEVEL_CRITICAL);
     struct kap_silence s = silence(taken);
-    struct kap_alert_marks marks = { 900 * KAP_S, { [KAP_LEVEL_WARNING] = 900 * KAP_S } };
+    struct kap_alert_timestamps marks = { 900 * KAP_S, { [KAP_LEVEL_WARNING] = 900 * KAP_S } };
     kap_silences_put(ss, &s);
     assert_true(holding(ss, warn, &marks, now));
     marks.reached_ns[KAP_LEVEL_CRITICAL] = 1300 * KAP_S;

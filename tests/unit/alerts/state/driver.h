@@ -707,7 +707,7 @@ static inline struct listed listed(struct kap_topics *ts, struct kap_row_name ro
     return ret;
 }
 
-static inline void add_unreached(void *ctx, const struct kap_unreached *u)
+static inline void add_unreached(void *ctx, const struct kap_unreached_alerts *u)
 {
     kap_unreached_text(u, ctx);
 }

@@ -24,7 +24,7 @@ static struct kap_graph *graph_of(const char *script)
 
 /* Begins a run of the task t, and returns its group host=a at the last node. `has_handlers`: in its script. As in the server,
  * the table gets another graph than the one that runs. */
-static struct kap_alert_of run_task(struct world *w, const char *script, bool has_handlers)
+static struct kap_alert_lookup run_task(struct world *w, const char *script, bool has_handlers)
 {
     struct kap_graph *running = graph_of(script);
     kap_graph_settle(running);
@@ -37,16 +37,16 @@ static struct kap_alert_of run_task(struct world *w, const char *script, bool ha
         KAP_STR("t"), kap_str(node->name), kap_str(run), kap_rule_topic_of(node), kap_rule_hashes_of(node) });
     const struct kap_alert_rule rule = kap_rule_read(text);
     kap_graph_unref(running);
-    return (struct kap_alert_of){ kap_sym_str(kap_sym_c(has_handlers ? own : "")),
-                                  rule.topic,
-                                  rule.task,
-                                  rule.run,
-                                  KAP_STR("host=a"),
-                                  KAP_STR("x"),
-                                  text };
+    return (struct kap_alert_lookup){ kap_sym_str(kap_sym_c(has_handlers ? own : "")),
+                                      rule.topic,
+                                      rule.task,
+                                      rule.run,
+                                      KAP_STR("host=a"),
+                                      KAP_STR("x"),
+                                      text };
 }
 
-static void raise_of(struct world *w, const struct kap_alert_of *who, enum kap_level level)
+static void raise_of(struct world *w, const struct kap_alert_lookup *who, enum kap_level level)
 {
     const struct kap_str topics[] = { who->anonymous, who->named };
     for (size_t i = 0; i < KAP_COUNT(topics); i++) {
@@ -64,7 +64,7 @@ static void raise_of(struct world *w, const struct kap_alert_of *who, enum kap_l
 }
 
 /* As a node does with the first message of a group. Returns the level with which that begins. */
-static enum kap_level begin_group(struct world *w, const struct kap_alert_of *who)
+static enum kap_level begin_group(struct world *w, const struct kap_alert_lookup *who)
 {
     struct kap_event_state state = { 0 };
     bool continues;
@@ -77,9 +77,9 @@ static enum kap_level begin_group(struct world *w, const struct kap_alert_of *wh
     return state.level;
 }
 
-static struct kap_alert_of open_alert(struct world *w)
+static struct kap_alert_lookup open_alert(struct world *w)
 {
-    const struct kap_alert_of who = run_task(w, SCRIPT, false);
+    const struct kap_alert_lookup who = run_task(w, SCRIPT, false);
     add_handler(w, "pager", ", repeat: 1h");
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     advance(w, 2 * KAP_S);
@@ -105,7 +105,7 @@ WORLD_TEST(a_task_that_is_defined_again_in_time_keeps_its_alerts)
     (void)open_alert(w);
     w->task = (struct kap_task_facts){ KAP_TASK_IS_DELETED };
     advance(w, 4 * KAP_MINUTE);
-    const struct kap_alert_of who = run_task(w, SCRIPT, false);
+    const struct kap_alert_lookup who = run_task(w, SCRIPT, false);
     advance(w, 10 * KAP_MINUTE);
     assert_int_equal(begin_group(w, &who), KAP_LEVEL_CRITICAL);
     SENT(w, "");
@@ -126,7 +126,7 @@ TEST(members_agree_on_the_rows_of_a_deleted_task_in_each_order)
     static const char *const orders[] = { "LeF", "FeL", "eLF", "eFL", "LFe", "FLe" };
     for (size_t i = 0; i < KAP_COUNT(orders); i++) {
         struct world *w = world_new(NULL);
-        const struct kap_alert_of who = run_task(w, SCRIPT, true);
+        const struct kap_alert_lookup who = run_task(w, SCRIPT, true);
         const int64_t run_ns = w->task.run_ns;
         raise_of(w, &who, KAP_LEVEL_WARNING);
         for (const char *step = orders[i]; *step; step++) {
@@ -145,10 +145,10 @@ TEST(members_agree_on_the_rows_of_a_deleted_task_in_each_order)
 /* The deletion reaches the follower when a new task with this ID has replaced the row on the leader. */
 WORLD_TEST(a_follower_keeps_the_rows_that_the_leader_keeps)
 {
-    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    const struct kap_alert_lookup who = run_task(w, SCRIPT, true);
     const int64_t run_ns = w->task.run_ns;
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
-    const struct kap_alert_of next = run_task(w, SCRIPT, true);
+    const struct kap_alert_lookup next = run_task(w, SCRIPT, true);
     struct kap_event *ev = event_now(w, OWN_TOPIC, "y", KAP_LEVEL_CRITICAL);
     ev->task = next.task;
     ev->run = next.run;
@@ -169,7 +169,7 @@ WORLD_TEST(a_follower_keeps_the_rows_that_the_leader_keeps)
 WORLD_TEST(the_rows_of_a_deleted_task_stay_until_its_pager_has_the_recovery)
 {
     define(w, OWN_TOPIC, "h", "pager", "pager", "");
-    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    const struct kap_alert_lookup who = run_task(w, SCRIPT, true);
     const int64_t run_ns = w->task.run_ns;
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     w->deleted = "t";
@@ -185,7 +185,7 @@ WORLD_TEST(the_rows_of_a_deleted_task_stay_until_its_pager_has_the_recovery)
 /* Each member counts the time since the deletion by itself. */
 WORLD_TEST(a_follower_whose_timer_is_first_does_not_drop_the_rows_of_a_deleted_task_alone)
 {
-    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    const struct kap_alert_lookup who = run_task(w, SCRIPT, true);
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     w->deleted = "t";
     advance(w, 5 * KAP_MINUTE + 10 * KAP_S);
@@ -208,7 +208,7 @@ static void stop_persisting(struct world *w)
 WORLD_TEST(rows_that_are_not_persisted_stay_when_a_replica_stops)
 {
     stop_persisting(w);
-    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    const struct kap_alert_lookup who = run_task(w, SCRIPT, true);
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     for (size_t i = 0; i < MEMBERS; i++) {
         kap_topics_close(w->members[i], who.anonymous);
@@ -222,7 +222,7 @@ WORLD_TEST(rows_that_are_not_persisted_go_with_their_run_on_all_members)
 {
     stop_persisting(w);
     define(w, OWN_TOPIC, "h", "pager", "pager", ""); /* The recovery that it is owed does not keep the row. */
-    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    const struct kap_alert_lookup who = run_task(w, SCRIPT, true);
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     assert_true(kap_topics_forget_runs(follower(w), who.anonymous, who.task, w->task.run_ns));
     assert_false(has_own_row(leader(w)));
@@ -235,7 +235,7 @@ WORLD_TEST(a_late_command_keeps_the_rows_of_the_next_run)
     KAP_AUTO_BUF struct kap_buf late = { 0 };
     kap_command_forget_task(KAP_STR("t"), w->now_ns, &late);
     advance(w, KAP_S);
-    const struct kap_alert_of next = run_task(w, SCRIPT, true);
+    const struct kap_alert_lookup next = run_task(w, SCRIPT, true);
     raise_of(w, &next, KAP_LEVEL_CRITICAL);
     kap_topics_execute(leader(w), kap_buf_str(&late));
     assert_true(has_own_row(leader(w)));
@@ -244,16 +244,16 @@ WORLD_TEST(a_late_command_keeps_the_rows_of_the_next_run)
 
 WORLD_TEST(persisted_rows_outlive_their_run)
 {
-    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    const struct kap_alert_lookup who = run_task(w, SCRIPT, true);
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     assert_false(kap_topics_forget_runs(follower(w), who.anonymous, who.task, w->task.run_ns));
     assert_true(has_own_row(leader(w)));
 }
 
 /* The task t becomes the task u. */
-static struct kap_alert_of rename_task(struct world *w)
+static struct kap_alert_lookup rename_task(struct world *w)
 {
-    struct kap_alert_of who = run_task(w, SCRIPT, false);
+    struct kap_alert_lookup who = run_task(w, SCRIPT, false);
     struct kap_alert_rule rule = kap_rule_read(who.rule);
     who.task = rule.task = KAP_STR("u");
     who.rule = kap_rule_intern(&rule);
@@ -265,10 +265,10 @@ static struct kap_alert_of rename_task(struct world *w)
 WORLD_TEST(a_renamed_task_continues_its_alert_and_ends_it)
 {
     add_handler(w, "log", "");
-    const struct kap_alert_of before = run_task(w, SCRIPT, false);
+    const struct kap_alert_lookup before = run_task(w, SCRIPT, false);
     add_handler(w, "pager", "");
     raise_of(w, &before, KAP_LEVEL_CRITICAL);
-    const struct kap_alert_of who = rename_task(w);
+    const struct kap_alert_lookup who = rename_task(w);
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     SENT(w, "log:CRITICAL pager:CRITICAL log:CRITICAL pager:CRITICAL");
     advance(w, KAP_MINUTE);
@@ -329,7 +329,7 @@ WORLD_TEST(a_changed_barrier_ends_the_alert_of_a_group_that_stays_silent)
 WORLD_TEST(a_group_that_the_new_rule_selects_keeps_its_alert)
 {
     (void)open_alert(w);
-    const struct kap_alert_of who = run_task(w, "stream|from()" ALERT, false);
+    const struct kap_alert_lookup who = run_task(w, "stream|from()" ALERT, false);
     assert_int_equal(begin_group(w, &who), KAP_LEVEL_CRITICAL);
     advance(w, 10 * KAP_MINUTE);
     SENT(w, "");
@@ -338,7 +338,7 @@ WORLD_TEST(a_group_that_the_new_rule_selects_keeps_its_alert)
 WORLD_TEST(a_group_with_a_new_id_ends_its_alert_at_once)
 {
     (void)open_alert(w);
-    struct kap_alert_of who = run_task(w, SCRIPT ".id('y')", false);
+    struct kap_alert_lookup who = run_task(w, SCRIPT ".id('y')", false);
     who.id = KAP_STR("y");
     assert_int_equal(begin_group(w, &who), KAP_LEVEL_OK);
     SENT(w, "pager:OK");
@@ -349,7 +349,7 @@ WORLD_TEST(an_alert_moves_with_the_number_of_its_node)
 {
     define(w, "main:t:alert2", "h", "pager", "pager", "");
     define(w, "main:t:alert3", "h", "pager", "pager", ", repeat: 1m");
-    struct kap_alert_of who = run_task(w, "stream|from()|alert().id('x')", true);
+    struct kap_alert_lookup who = run_task(w, "stream|from()|alert().id('x')", true);
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     acknowledge(w, row_of("main:t:alert2", "x"), "ann", (struct kap_silence_alert){ 0 });
     who = run_task(w, "stream|from()|default()|alert().id('x')", true);
@@ -364,7 +364,7 @@ WORLD_TEST(an_alert_moves_with_the_number_of_its_node)
 
 /* --- ends --- */
 
-static void end_group(struct world *w, const struct kap_alert_of *who, int64_t last_ns)
+static void end_group(struct world *w, const struct kap_alert_lookup *who, int64_t last_ns)
 {
     struct kap_buf command = { 0 };
     kap_command_end_group(who, last_ns, &command);
@@ -373,7 +373,7 @@ static void end_group(struct world *w, const struct kap_alert_of *who, int64_t l
 
 WORLD_TEST(a_deleted_group_ends_its_alert_unless_it_has_come_back)
 {
-    const struct kap_alert_of who = open_alert(w);
+    const struct kap_alert_lookup who = open_alert(w);
     const int64_t last_ns = w->now_ns;
     end_group(w, &who, last_ns);
     SENT(w, "pager:OK");
@@ -386,12 +386,12 @@ WORLD_TEST(a_deleted_group_ends_its_alert_unless_it_has_come_back)
 WORLD_TEST(a_deleted_group_ends_the_alert_that_an_earlier_run_has_left)
 {
     define(w, "main:t:alert2", "h", "pager", "pager", "");
-    const struct kap_alert_of before = run_task(w, "stream|from()|alert().id('x')", true);
+    const struct kap_alert_lookup before = run_task(w, "stream|from()|alert().id('x')", true);
     raise_of(w, &before, KAP_LEVEL_CRITICAL);
     assert_int_equal(kap_topics_awaiting_group(follower(w), &before), INT64_MIN);
-    const struct kap_alert_of other = run_task(w, "stream|from()|alert().id('y')", true);
+    const struct kap_alert_lookup other = run_task(w, "stream|from()|alert().id('y')", true);
     assert_int_equal(kap_topics_awaiting_group(follower(w), &other), INT64_MIN);
-    const struct kap_alert_of who = run_task(w, "stream|from()|default()|alert().id('x')", true);
+    const struct kap_alert_lookup who = run_task(w, "stream|from()|default()|alert().id('x')", true);
     end_group(w, &who, kap_topics_awaiting_group(follower(w), &who));
     SENT(w, "pager:CRITICAL pager:OK");
     MESSAGE(w, "x: its group was deleted");
@@ -399,8 +399,8 @@ WORLD_TEST(a_deleted_group_ends_the_alert_that_an_earlier_run_has_left)
 
 WORLD_TEST(a_deleted_group_leaves_an_id_open_that_it_shares)
 {
-    const struct kap_alert_of first = open_alert(w);
-    struct kap_alert_of second = first;
+    const struct kap_alert_lookup first = open_alert(w);
+    struct kap_alert_lookup second = first;
     second.group = KAP_STR("host=b");
     raise_of(w, &second, KAP_LEVEL_WARNING);
     end_group(w, &first, w->now_ns);
@@ -412,8 +412,8 @@ WORLD_TEST(a_deleted_group_leaves_an_id_open_that_it_shares)
 
 WORLD_TEST(a_pager_gets_the_level_that_is_left_although_its_match_has_skipped_it)
 {
-    const struct kap_alert_of first = open_alert(w);
-    struct kap_alert_of second = first;
+    const struct kap_alert_lookup first = open_alert(w);
+    struct kap_alert_lookup second = first;
     second.group = KAP_STR("host=b");
     add_handler(w, "pager", ", match: 'changed() == TRUE'");
     raise_of(w, &second, KAP_LEVEL_WARNING);
@@ -438,7 +438,7 @@ static void end_alert(struct world *w, int64_t seen_ns)
 
 WORLD_TEST(a_user_ends_one_occurrence_in_all_of_its_topics)
 {
-    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    const struct kap_alert_lookup who = run_task(w, SCRIPT, true);
     define(w, "main:t:alert2", "h", "log", "own", "");
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     const int64_t seen_ns = listed(leader(w), row_of("t", "x")).changed_ns;

@@ -235,10 +235,10 @@ static void check_indexes(const struct world *w, struct kap_topics *ts)
     size_t rows = 0, open = 0, ended = 0, sources = 0;
     for (size_t i = 0; i < w->nrows; i++) {
         const struct kap_topic *t = kap_topics_find(ts, row_at(w, i).topic);
-        const struct kap_occurrence *o = kap_state_find(t, row_at(w, i).id)->occurrence;
+        const struct kap_active_alert *o = kap_state_find(t, row_at(w, i).id)->active_alert;
         rows += o != NULL;
         open += o && o->level != KAP_LEVEL_OK;
-        ended += o && o->level == KAP_LEVEL_OK && !kap_occurrence_owes(o);
+        ended += o && o->level == KAP_LEVEL_OK && !kap_active_alert_owes(o);
         sources += o ? o->nsources : 0;
     }
     assert_int_equal(ts->table.by_alert.n, rows);

@@ -1,6 +1,6 @@
 /* The queries of the reader, against given responses. tests/e2e/test_backtest.py runs it with the releases of InfluxDB. */
 #include "base/data/line.h"
-#include "inputs/backfill/kept.h"
+#include "inputs/backfill/hour_cache.h"
 #include "inputs/backfill/sources.h"
 #include "inputs/log/log.h"
 #include "inputs/log/own_series.h"
@@ -188,8 +188,8 @@ TEST(hours_with_points_are_cached_for_their_server)
     r.query.refresh = true;
     reads(&r, "m,h=a v=3,w=3i 1577847600\n");
 
-    kap_kept_limit(folder, 0); /* all files, then their folder */
-    kap_kept_limit(folder, 0);
+    kap_hour_cache_limit(folder, 0); /* all files, then their folder */
+    kap_hour_cache_limit(folder, 0);
     assert_int_equal(rmdir(folder), 0);
     end(&r);
     end(&other);

@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "base/problems.h"
 #include "base/thread.h"
-#include "stream/engine/held_input.h"
-#include "stream/engine/ordered.h"
-#include "stream/runtime/rig.h"
+#include "stream/engine/input_buffer.h"
+#include "stream/engine/ordered_input.h"
+#include "stream/runtime/offline_runner.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
 #include "lang/tick/tick.h"
@@ -52,14 +52,14 @@ static _Atomic bool has_begun;               /* a query */
 static _Atomic enum kap_status taken_midway; /* the state, after the rows of the latest query and before its end */
 static char latest_name[128];                /* under which the replicas share the answer */
 
-static struct kap_once_call {
+static struct kap_shared_call {
     const char *answer; /* of another replica; NULL: this one makes the query */
     void (*is_ready)(void *arg);
     void *_Atomic arg;
 } once;
 
-static struct kap_once_call *begin_once(void *ctx, const struct kap_once_work *work, void (*is_ready)(void *arg),
-                                        void *arg)
+static struct kap_shared_call *begin_once(void *ctx, const struct kap_shared_call_spec *work,
+                                          void (*is_ready)(void *arg), void *arg)
 {
     snprintf(latest_name, sizeof latest_name, "%.*s", KAP_STR_ARG(work->name));
     once.is_ready = is_ready;
@@ -70,14 +70,14 @@ static struct kap_once_call *begin_once(void *ctx, const struct kap_once_work *w
     return &once;
 }
 
-static enum kap_once_end finish_once(struct kap_once_call *call, const struct kap_once_work *work,
-                                     struct kap_once_result *ret)
+static enum kap_shared_call_outcome finish_once(struct kap_shared_call *call, const struct kap_shared_call_spec *work,
+                                                struct kap_shared_call_result *ret)
 {
     if (call->answer && *work->cancel)
-        return KAP_ONCE_CANCELLED;
+        return KAP_SHARED_CALL_CANCELLED;
     if (call->answer) {
         kap_buf_adds(&ret->data, call->answer);
-        return KAP_ONCE_KNOWN;
+        return KAP_SHARED_CALL_KNOWN;
     }
     has_begun = true;
     (void)work->run(work->ctx, NULL);
@@ -85,7 +85,7 @@ static enum kap_once_end finish_once(struct kap_once_call *call, const struct ka
     struct kap_error err;
     int64_t queried_ns;
     taken_midway = kap_engine_take(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err);
-    return KAP_ONCE_RAN;
+    return KAP_SHARED_CALL_RAN;
 }
 
 static void open_all(const char *script, const struct server_answer *answers, size_t n)

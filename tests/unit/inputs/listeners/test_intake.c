@@ -2,7 +2,7 @@
 #include "inputs/listeners/intake.h"
 
 #include "base/log.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "test.h"
 
 static struct kap_engine *engine;

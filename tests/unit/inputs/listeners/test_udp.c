@@ -1,7 +1,7 @@
 #include "inputs/listeners/udp.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "test.h"
 
 #include <arpa/inet.h>

@@ -100,11 +100,11 @@ TEST(records_come_back_as_they_were)
 
 TEST(what_is_done_stays_done)
 {
-    struct kap_spool_figures f;
+    struct kap_spool_stats f;
     struct kap_spool *s = kap_spool_new(folder, &names, 200); /* a record or two for each segment */
     for (int i = 0; i < 10; i++)
         append(s, i);
-    kap_spool_figures(s, &f);
+    kap_spool_stats(s, &f);
     assert_int_equal(f.points, 10);
     assert_int_equal(f.came_ns, 1000);
     const struct kap_seglog_place seven = append(s, 10);
@@ -112,7 +112,7 @@ TEST(what_is_done_stays_done)
     holds(s, "10 ");
     s = reopen(s, 200);
     holds(s, "10 ");
-    kap_spool_figures(s, &f);
+    kap_spool_stats(s, &f);
     assert_int_equal(f.points, 1);
     kap_spool_done(s, kap_spool_tail(s));
     kap_spool_close(s);
@@ -148,10 +148,10 @@ TEST(a_record_that_was_cut_short_is_not_there)
     KAP_AUTO_FREE char *path = only_segment();
     for (uint64_t n = end - 1; n >= last; n--) {
         assert_int_equal(truncate(path, (off_t)n), 0);
-        struct kap_spool_figures f;
+        struct kap_spool_stats f;
         s = reopen(NULL, 1 << 20);
         holds(s, "0 ");
-        kap_spool_figures(s, &f);
+        kap_spool_stats(s, &f);
         assert_int_equal(f.damaged, 0);
         assert_int_equal(f.points, 1);
         append(s, 2);
@@ -272,8 +272,8 @@ TEST(any_order_of_work_gives_what_a_list_gives)
             for (int64_t i = first; i < n; i++)
                 kap_buf_addf(&want, "%lld ", (long long)i);
             holds(s, want.n ? want.p : "");
-            struct kap_spool_figures f;
-            kap_spool_figures(s, &f);
+            struct kap_spool_stats f;
+            kap_spool_stats(s, &f);
             assert_int_equal(f.points, n - first);
         }
         kap_spool_close(s);

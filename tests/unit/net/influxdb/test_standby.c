@@ -1,7 +1,7 @@
 #include "net/influxdb/standby.h"
 
 #include "base/mem.h"
-#include "base/receipt.h"
+#include "base/completion.h"
 #include "test.h"
 
 #include <stdarg.h>
@@ -19,16 +19,16 @@ static void write_lines(void *ctx, const struct kap_influxdb_write *w)
     points += w->points;
 }
 
-static void told(struct kap_receipt *r, int64_t done, int64_t errors)
+static void told(struct kap_completion *r, int64_t done, int64_t errors)
 {
     arrived += done;
 }
 
-static void keep(struct kap_receipt *r)
+static void keep(struct kap_completion *r)
 {
 }
 
-static struct kap_receipt receipt = { .refs = 1, .told = told, .free = keep };
+static struct kap_completion receipt = { .refs = 1, .told = told, .free = keep };
 
 static struct kap_influxdb_write some(const char *cluster, const char *lines, int64_t n)
 {

@@ -1,4 +1,4 @@
-#include "net/influxdb/cut.h"
+#include "net/influxdb/split_lines.h"
 #include "net/influxdb/influxdb.h"
 #include "net/influxdb/write_queue.h"
 #include "base/log.h"
@@ -79,18 +79,18 @@ TEST(lines_are_cut_where_they_end)
 /* --- a queue and what its server answers --- */
 
 struct count {
-    struct kap_receipt receipt;
+    struct kap_completion receipt;
     int64_t done, errors;
 };
 
-static void told(struct kap_receipt *r, int64_t done, int64_t errors)
+static void told(struct kap_completion *r, int64_t done, int64_t errors)
 {
     struct count *c = (struct count *)(void *)r;
     c->done += done;
     c->errors += errors;
 }
 
-static void keep(struct kap_receipt *r)
+static void keep(struct kap_completion *r)
 {
 }
 
@@ -121,7 +121,7 @@ static struct kap_write_entry *request(const char *letters)
     e->rp = kap_sym_c("rp");
     e->precision = kap_sym_c("ns");
     e->consistency = kap_sym_empty;
-    e->receipt = kap_receipt_ref(&count.receipt);
+    e->receipt = kap_completion_ref(&count.receipt);
     e->since_ns = now_ns;
     e->came_ns = now_ns;
     for (; *letters; letters++) {

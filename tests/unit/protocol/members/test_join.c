@@ -2,7 +2,7 @@
  * number of random runs of each kind. */
 #include "rig.h"
 
-#include "protocol/members/consent.h"
+#include "protocol/members/join_token.h"
 
 static const struct kap_str addresses[] = {
     { "m0:9091", 7 }, { "m1:9091", 7 }, { "m2:9091", 7 }, { "m3:9091", 7 }, { "m4:9091", 7 }

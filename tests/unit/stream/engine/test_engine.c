@@ -4,9 +4,9 @@
 
 #include "base/data/packed.h"
 #include "base/mem.h"
-#include "stream/engine/ordered.h"
-#include "stream/engine/watched.h"
-#include "stream/runtime/run.h"
+#include "stream/engine/ordered_input.h"
+#include "stream/engine/watched_series.h"
+#include "stream/runtime/instance.h"
 
 #include <stdatomic.h>
 #include <pthread.h>
@@ -58,8 +58,8 @@ static void sink_finish(struct kap_node *n, void *state, int in)
 }
 
 /* As alert nodes have it. */
-static bool sink_why(struct kap_node *n, const void *state, const struct kap_why *q, struct kap_why_values *values,
-                     struct kap_json *j)
+static bool sink_why(struct kap_node *n, const void *state, const struct kap_explanation *q,
+                     struct kap_explanation_values *values, struct kap_json *j)
 {
     return false;
 }
@@ -272,7 +272,7 @@ static bool has_tag(void *ctx, const struct kap_tags *tags)
 
 static size_t watched(struct kap_engine *e, const char *task, const char *node, struct tag tag)
 {
-    const struct kap_watched which = { kap_str(node), has_tag, &tag };
+    const struct kap_watched_query which = { kap_str(node), has_tag, &tag };
     struct kap_error err;
     size_t n;
     OK(kap_engine_watched(e, kap_str(task), &which, &n, &err), &err);
@@ -300,7 +300,7 @@ TEST(test_the_series_that_a_task_watches)
     assert_int_equal(watched(e, "both", "", (struct tag){ "host", "h1" }), 1);
     assert_int_equal(watched(e, "both", "sink4", (struct tag){ "dc", "b" }), 1);
     assert_int_equal(watched(e, "field", "", (struct tag){ "v", "x" }), 12000); /* that it asks for */
-    const struct kap_watched which = { KAP_STR(""), has_tag, NULL };
+    const struct kap_watched_query which = { KAP_STR(""), has_tag, NULL };
     size_t n;
     FAILS(kap_engine_watched(e, KAP_STR("none"), &which, &n, &err), &err, "task none is not executing");
     kap_engine_free(e);

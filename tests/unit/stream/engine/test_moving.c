@@ -1,4 +1,4 @@
-/* Tasks that continue on another member or are replaced (stream/engine/held_input.h): each point counts once in a task's
+/* Tasks that continue on another member or are replaced (stream/engine/input_buffer.h): each point counts once in a task's
  * state. */
 #include "test.h"
 
@@ -7,9 +7,9 @@
 #include "inputs/log/feed.h"
 #include "storage/dir.h"
 #include "stream/engine/engine.h"
-#include "stream/engine/held_input.h"
-#include "stream/engine/ordered.h"
-#include "stream/runtime/run.h"
+#include "stream/engine/input_buffer.h"
+#include "stream/engine/ordered_input.h"
+#include "stream/runtime/instance.h"
 
 #include <stdio.h>
 
@@ -105,7 +105,7 @@ static struct kap_engine *make_member(void)
     return e;
 }
 
-static void start(struct kap_engine *e, const char *id, struct kap_str state, struct kap_held held)
+static void start(struct kap_engine *e, const char *id, struct kap_str state, struct kap_buffered_input held)
 {
     struct kap_error err;
     struct kap_graph *g = bag_graph();
@@ -143,9 +143,9 @@ static void apply(struct kap_engine *e, int64_t position_ns, const char *rp, con
     kap_engine_apply(e, in, &(struct kap_entry_time){ position_ns, kap_clock_wall(&kap_clock_system) });
 }
 
-static bool is_complete(struct kap_hold *hold, int64_t after_ns)
+static bool is_complete(struct kap_input_buffer *hold, int64_t after_ns)
 {
-    return kap_hold_complete(&(struct kap_held){ .hold = hold, .after_ns = after_ns });
+    return kap_input_buffer_complete(&(struct kap_buffered_input){ .hold = hold, .after_ns = after_ns });
 }
 
 /* Of the entries that were held a task gets those after the position of the state that it starts with. */
@@ -155,8 +155,8 @@ TEST(test_a_task_goes_on_elsewhere)
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_entry_time at;
     struct kap_engine *from = make_member(), *to = make_member();
-    start(from, "t", KAP_STR(""), (struct kap_held){ 0 });
-    struct kap_hold *hold = kap_engine_hold(to, db_rp, 1);
+    start(from, "t", KAP_STR(""), (struct kap_buffered_input){ 0 });
+    struct kap_input_buffer *hold = kap_engine_buffer_input(to, db_rp, 1);
     apply(from, 10, "rp", "cpu,host=a v=1 1\n");
     apply(to, 10, "rp", "cpu,host=a v=1 1\n");
     apply(from, 20, "rp", "cpu,host=a v=1,w=2i 2\ncpu,host=a v=1 3\n");
@@ -167,8 +167,8 @@ TEST(test_a_task_goes_on_elsewhere)
     apply(to, 21, "rp", "cpu,host=a v=1,s=\"a b\\\"c\" 4\nmem v=1 5\nmem v=1 5\n");
     apply(to, 30, "other", "cpu,host=a v=1 6\n");
     assert_true(is_complete(hold, at.position_ns));
-    start(to, "t", kap_buf_str(&state), (struct kap_held){ .hold = hold, .after_ns = at.position_ns });
-    kap_hold_free(hold);
+    start(to, "t", kap_buf_str(&state), (struct kap_buffered_input){ .hold = hold, .after_ns = at.position_ns });
+    kap_input_buffer_free(hold);
 
     apply(to, 40, "rp", "cpu,host=a v=1 7\n");
     const struct bag b = bag_of(to, "t");
@@ -183,12 +183,12 @@ TEST(test_a_task_goes_on_elsewhere)
 TEST(test_a_hold_may_drop_entries_that_the_state_has)
 {
     struct kap_engine *e = make();
-    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1);
+    struct kap_input_buffer *hold = kap_engine_buffer_input(e, db_rp, 1);
     for (int i = 1; i <= 20; i++)
         apply(e, i, "rp", "cpu,host=a v=1 11\n");
     assert_false(is_complete(hold, 1));
     assert_true(is_complete(hold, 19));
-    kap_hold_free(hold);
+    kap_input_buffer_free(hold);
     kap_engine_free(e);
 }
 
@@ -196,31 +196,31 @@ TEST(test_a_hold_may_drop_entries_that_the_state_has)
 TEST(test_a_hold_has_a_limit)
 {
     struct kap_engine *e = make();
-    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1);
+    struct kap_input_buffer *hold = kap_engine_buffer_input(e, db_rp, 1);
     put(e, "rp", "cpu,host=a v=1 11\n");
     assert_true(is_complete(hold, 0));
     for (int i = 0; i < 10; i++)
         put(e, "rp", "cpu,host=a v=1 11\n");
     assert_false(is_complete(hold, 0));
-    struct kap_hold *later = kap_engine_hold(e, db_rp, 1);
+    struct kap_input_buffer *later = kap_engine_buffer_input(e, db_rp, 1);
     put(e, "rp", "cpu,host=a v=1 11\n");
     assert_true(is_complete(later, 0));
-    kap_hold_free(later);
-    kap_hold_free(hold);
+    kap_input_buffer_free(later);
+    kap_input_buffer_free(hold);
     kap_engine_free(e);
 }
 
 TEST(memory_holds_only_the_selected_measurements)
 {
     struct kap_engine *e = make();
-    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1);
-    kap_hold_select(hold, &(struct kap_held_measurement){ db_rp->db, db_rp->rp, KAP_STR("cpu") }, 1);
+    struct kap_input_buffer *hold = kap_engine_buffer_input(e, db_rp, 1);
+    kap_input_buffer_select(hold, &(struct kap_buffered_input_measurement){ db_rp->db, db_rp->rp, KAP_STR("cpu") }, 1);
     put(e, "rp", "mem v=1 2\ncpu v=1 1\n");
     for (int i = 0; i < 100; i++)
         put(e, "rp", "mem v=1 2\n");
     assert_true(is_complete(hold, 0));
-    start(e, "t", KAP_STR(""), (struct kap_held){ .hold = hold });
-    kap_hold_free(hold);
+    start(e, "t", KAP_STR(""), (struct kap_buffered_input){ .hold = hold });
+    kap_input_buffer_free(hold);
     assert_int_equal(bag_of(e, "t").seen[1], 1);
     kap_engine_free(e);
 }
@@ -258,15 +258,16 @@ TEST_WITH(tasks_that_start_while_points_arrive_get_each_point_once_from_the_log,
     for (int i = 0; i < REPLAYED; i++)
         put_wide_point(e, i);
     struct kap_recovery *recovery = kap_input_log_plan_restart(log, KAP_MINUTE, false);
-    struct kap_hold *hold = kap_engine_hold(e, db_rp, 1);
+    struct kap_input_buffer *hold = kap_engine_buffer_input(e, db_rp, 1);
     for (int i = REPLAYED; i < TIMES; i++) {
         snprintf(id, sizeof id, "t%d", i);
         if (i % STEP == 0)
             start(e, id, KAP_STR(""),
-                  (struct kap_held){ .hold = hold, .recovery = i / STEP % 2 ? recovery : NULL, .position_ns = 1 });
+                  (struct kap_buffered_input){
+                      .hold = hold, .recovery = i / STEP % 2 ? recovery : NULL, .position_ns = 1 });
         put_wide_point(e, i);
     }
-    kap_hold_free(hold);
+    kap_input_buffer_free(hold);
     kap_recovery_unref(recovery);
     for (int i = REPLAYED; i < TIMES; i += STEP) {
         snprintf(id, sizeof id, "t%d", i);
@@ -285,7 +286,7 @@ static bool replay_reports_gap(struct kap_engine *e, struct kap_input_log *log, 
     kap_problems_reset(&kap_clock_system);
     kap_input_log_flush(log);
     struct kap_recovery *recovery = kap_input_log_plan_restart(log, KAP_MINUTE, false);
-    start(e, "t", KAP_STR(""), (struct kap_held){ .recovery = recovery, .position_ns = position_ns });
+    start(e, "t", KAP_STR(""), (struct kap_buffered_input){ .recovery = recovery, .position_ns = position_ns });
     kap_recovery_unref(recovery);
     assert_int_equal(kap_engine_stop(e, KAP_STR("t"), false, NULL), KAP_OK);
     return kap_problem_is_open(KAP_PROBLEM_TASKS_LACK_POINTS, KAP_STR(""));
@@ -327,11 +328,11 @@ TEST(test_input_waits_while_a_task_is_replaced)
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_engine *e = make();
-    assert_null(kap_engine_hold_after(e, KAP_STR("t"), db_rp, 1));
-    start(e, "other", KAP_STR(""), (struct kap_held){ 0 });
-    start(e, "t", KAP_STR(""), (struct kap_held){ 0 });
+    assert_null(kap_engine_buffer_input_after(e, KAP_STR("t"), db_rp, 1));
+    start(e, "other", KAP_STR(""), (struct kap_buffered_input){ 0 });
+    start(e, "t", KAP_STR(""), (struct kap_buffered_input){ 0 });
     OK(kap_engine_stop(e, KAP_STR("other"), false, &err), &err); /* The task's worker is not the first idle one. */
-    struct kap_hold *hold = kap_engine_hold_after(e, KAP_STR("t"), db_rp, 1);
+    struct kap_input_buffer *hold = kap_engine_buffer_input_after(e, KAP_STR("t"), db_rp, 1);
     int n = 0;
     while (n < 100)
         assert_true(is_accepted(e, n++));
@@ -340,9 +341,9 @@ TEST(test_input_waits_while_a_task_is_replaced)
         n++;
     assert_in_range(n, 101, 199);
     assert_true(is_complete(hold, 0));
-    start(e, "t", kap_buf_str(&state), (struct kap_held){ .hold = hold });
-    kap_hold_release_brake(hold);
-    kap_hold_free(hold);
+    start(e, "t", kap_buf_str(&state), (struct kap_buffered_input){ .hold = hold });
+    kap_input_buffer_release_brake(hold);
+    kap_input_buffer_free(hold);
     assert_true(kap_engine_await_task(e, KAP_STR("t"), INT64_MAX));
     assert_true(is_accepted(e, n++));
     const struct bag bag = bag_of(e, "t");

@@ -4,8 +4,8 @@
 #include "base/duration.h"
 #include "base/memory_size.h"
 #include "base/problems.h"
-#include "stream/engine/notices.h"
-#include "stream/engine/ordered.h"
+#include "stream/engine/control_entries.h"
+#include "stream/engine/ordered_input.h"
 
 #define START_NS (1700000040 * KAP_S) /* a full minute */
 #define ALERT "|stateCount(lambda: \"v\" > 0)|alert().crit(lambda: \"state_count\" >= 2).stateChangesOnly().topic('t')"
@@ -13,7 +13,7 @@
 #define BY_HOST "stream|from().groupBy('host')"
 
 static _Atomic int64_t now_ns;
-static const struct kap_notice refused = { KAP_NOTICE_WRITES_REFUSED, { "db/rp", 5 } };
+static const struct kap_control_entry refused = { KAP_CONTROL_ENTRY_WRITES_REFUSED, { "db/rp", 5 } };
 
 struct server {
     struct kap_engine *engine;
@@ -31,7 +31,7 @@ static void count_event(void *server, struct kap_event *ev)
     ((struct server *)server)->events++;
 }
 
-static void count_proposal(void *server, struct kap_notice notice)
+static void count_proposal(void *server, struct kap_control_entry notice)
 {
     ((struct server *)server)->proposals++;
 }
@@ -51,7 +51,7 @@ static void open_server(struct server *s, struct kap_engine_limits limits, bool 
     const struct kap_engine_options options = { 2, &clock, &s->services, limits };
     assert_int_equal(kap_engine_new(&options, &s->engine, NULL), KAP_OK);
     s->services.clock = kap_engine_clock(s->engine);
-    kap_engine_order_notices(s->engine, count_proposal);
+    kap_engine_order_control_entries(s->engine, count_proposal);
     if (is_member)
         kap_engine_begin_order(s->engine, ignore_tick, s);
 }
@@ -190,8 +190,8 @@ TEST(replicas_with_different_budgets_refuse_the_same_groups)
     assert_int_equal(small.proposals, 1);
     for (size_t i = 0; i < 2; i++) {
         /* The tasks are behind: the notice is there before they process the entry that precedes it. */
-        kap_engine_apply_notice(both[i]->engine, (struct kap_notice){ KAP_NOTICE_TASK_FULL, KAP_STR("t ") },
-                                now_ns + 1);
+        kap_engine_apply_control_entry(
+            both[i]->engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_TASK_FULL, KAP_STR("t ") }, now_ns + 1);
         write_requests(both[i], written, 50);
         write_requests(both[i], written + 50, 50);
         assert_int_equal(count_groups(both[i], "t"), written + 50);
@@ -210,8 +210,9 @@ TEST(a_deadman_leaves_out_an_interval_with_refused_writes)
     write_lines(&s, "m,host=a v=1\nm,host=b v=1");
     pass_minutes(&s, 1);
     write_lines(&s, "m,host=a v=1\nm,host=a v=1");
-    kap_engine_apply_notice(s.engine, (struct kap_notice){ KAP_NOTICE_WRITES_REFUSED, KAP_STR("another") }, now_ns);
-    kap_engine_apply_notice(s.engine, refused, now_ns + KAP_MINUTE); /* just after this interval */
+    kap_engine_apply_control_entry(
+        s.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_WRITES_REFUSED, KAP_STR("another") }, now_ns);
+    kap_engine_apply_control_entry(s.engine, refused, now_ns + KAP_MINUTE); /* just after this interval */
     pass_minutes(&s, 1);
     assert_int_equal(s.events, 1); /* b is dead */
     write_lines(&s, "m,host=a v=1\nm,host=b v=1\nm,host=b v=1");
@@ -233,9 +234,11 @@ TEST(an_input_of_another_member_is_missing_until_its_notice_expires)
     KAP_AUTO_BUF struct kap_buf missing = { 0 };
     open_server(&s, (struct kap_engine_limits){ 0 }, true);
     kap_engine_expect_input(s.engine, KAP_STR("db"), KAP_STR("topic"), KAP_STR("cell=0"));
-    kap_engine_apply_notice(s.engine, (struct kap_notice){ KAP_NOTICE_INPUT_SET, KAP_STR("cell=0") }, now_ns);
+    kap_engine_apply_control_entry(
+        s.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_INPUT_SET, KAP_STR("cell=0") }, now_ns);
     assert_false(kap_engine_find_missing_input(s.engine, &missing));
-    kap_engine_apply_notice(s.engine, (struct kap_notice){ KAP_NOTICE_INPUT_SET, KAP_STR("cell=1") }, now_ns);
+    kap_engine_apply_control_entry(
+        s.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_INPUT_SET, KAP_STR("cell=1") }, now_ns);
     assert_true(kap_engine_find_missing_input(s.engine, &missing));
     assert_string_equal(missing.p, "cell=1");
     pass_minutes(&s, 1);

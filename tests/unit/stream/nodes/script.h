@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/random.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
 #include "test.h"
@@ -15,7 +15,8 @@
 
 static struct kap_registry script_registry = { .nodes = kap_node_types };
 
-static inline enum kap_status script_open(const char *text, int64_t now_ns, struct kap_rig **ret, struct kap_error *err)
+static inline enum kap_status script_open(const char *text, int64_t now_ns, struct kap_runner **ret,
+                                          struct kap_error *err)
 {
     struct kap_tick_script *s;
     struct kap_graph *g;
@@ -26,34 +27,34 @@ static inline enum kap_status script_open(const char *text, int64_t now_ns, stru
     kap_tick_script_free(s);
     if (st != KAP_OK)
         return st;
-    st = kap_rig_new(g, &(struct kap_rig_options){ .now_ns = now_ns }, ret, err);
+    st = kap_runner_new(g, &(struct kap_runner_options){ .now_ns = now_ns }, ret, err);
     kap_graph_unref(g);
     return st;
 }
 
-static inline struct kap_rig *script_rig(const char *text)
+static inline struct kap_runner *script_rig(const char *text)
 {
-    struct kap_rig *rig = NULL;
+    struct kap_runner *rig = NULL;
     struct kap_error err;
     if (script_open(text, INT64_C(1000000000), &rig, &err) != KAP_OK)
         fail_msg("%s\n%s", text, err.msg);
     return rig;
 }
 
-static inline void script_write(struct kap_rig *rig, const char *lines)
+static inline void script_write(struct kap_runner *rig, const char *lines)
 {
     struct kap_error err;
-    if (kap_rig_write(rig, "db", "rp", lines, &err) != KAP_OK)
+    if (kap_runner_write(rig, "db", "rp", lines, &err) != KAP_OK)
         fail_msg("%s\n%s", lines, err.msg);
 }
 
-static inline int64_t script_errors(struct kap_rig *rig, const char *node)
+static inline int64_t script_errors(struct kap_runner *rig, const char *node)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_task_stats st;
     struct kap_json j;
     kap_json_init(&j, &b, false);
-    kap_rig_stats(rig, &st);
+    kap_runner_stats(rig, &st);
     kap_task_stats_json(&st, &j);
     kap_task_stats_done(&st);
     KAP_AUTO_FREE char *key = kap_asprintf("\"%s\":{", node);
@@ -64,10 +65,10 @@ static inline int64_t script_errors(struct kap_rig *rig, const char *node)
     return strtoll(at + strlen("\"errors\":"), NULL, 10);
 }
 
-static inline int64_t script_bytes(struct kap_rig *rig)
+static inline int64_t script_bytes(struct kap_runner *rig)
 {
     struct kap_task_stats st;
-    kap_rig_stats(rig, &st);
+    kap_runner_stats(rig, &st);
     const int64_t bytes = st.bytes;
     kap_task_stats_done(&st);
     return bytes;
@@ -76,12 +77,12 @@ static inline int64_t script_bytes(struct kap_rig *rig)
 static inline void script_expect(const char *text, const char *lines, const char *node, const char *expected, bool ends)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig(text);
-    kap_rig_collect(rig, node, &out);
+    struct kap_runner *rig = script_rig(text);
+    kap_runner_collect(rig, node, &out);
     script_write(rig, lines);
     if (ends)
-        kap_rig_finish(rig);
-    kap_rig_free(rig);
+        kap_runner_finish(rig);
+    kap_runner_free(rig);
     const char *got = out.p ? out.p : "";
     if (strcmp(got, expected) != 0)
         fail_msg("%s\nwith\n%sgot\n%s\nexpected\n%s", text, lines, got, expected);
@@ -101,10 +102,10 @@ static inline void assert_live(const char *text, const char *lines, const char *
 
 static inline void assert_refused(const char *text, const char *message)
 {
-    struct kap_rig *rig = NULL;
+    struct kap_runner *rig = NULL;
     struct kap_error err = { .msg = "" };
     if (script_open(text, INT64_C(1000000000), &rig, &err) == KAP_OK) {
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         fail_msg("%s\nwas accepted", text);
     }
     assert_string_equal(err.msg, message);

@@ -3,8 +3,8 @@
 #include "alerts/state/topics.h"
 #include "base/duration.h"
 #include "base/mem.h"
-#include "stream/runtime/rig.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/offline_runner.h"
+#include "stream/runtime/instance.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
@@ -41,7 +41,7 @@ static void collect(void *ctx, struct kap_event *ev)
     w->last = kap_event_ref(ev);
 }
 
-static bool restore(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret)
+static bool restore(void *ctx, const struct kap_alert_lookup *who, struct kap_event_state *ret)
 {
     struct kap_topics *topics = ((struct world *)ctx)->topics;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
@@ -94,7 +94,7 @@ static void world_close(struct world *w)
     kap_buf_done(&w->events);
 }
 
-static enum kap_status start_task(struct world *w, const char *script, struct kap_rig **ret, struct kap_error *err)
+static enum kap_status start_task(struct world *w, const char *script, struct kap_runner **ret, struct kap_error *err)
 {
     struct kap_tick_script *s;
     struct kap_graph *g;
@@ -105,17 +105,17 @@ static enum kap_status start_task(struct world *w, const char *script, struct ka
     if (status != KAP_OK)
         return status;
     KAP_AUTO_FREE char *run = kap_asprintf("%d", ++w->runs);
-    const struct kap_rig_options rig = {
+    const struct kap_runner_options rig = {
         .task = KAP_STR("t"), .run = kap_sym_str(kap_sym_c(run)), .services = &w->services, .now_ns = KAP_HOUR
     };
-    status = kap_rig_new(g, &rig, ret, err);
+    status = kap_runner_new(g, &rig, ret, err);
     kap_graph_unref(g);
     return status;
 }
 
-static struct kap_rig *task(struct world *w, const char *script)
+static struct kap_runner *task(struct world *w, const char *script)
 {
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     struct kap_error err;
     if (start_task(w, script, &rig, &err) != KAP_OK)
         fail_msg("%s: %s", script, err.msg);
@@ -123,7 +123,7 @@ static struct kap_rig *task(struct world *w, const char *script)
 }
 
 /* "KEY v,v,v.. FIRST": a point per value, a second apart, from the second FIRST on; _ is a hole. */
-static void feed(struct kap_rig *rig, const char *key, int first, const char *values)
+static void feed(struct kap_runner *rig, const char *key, int first, const char *values)
 {
     struct kap_error err;
     KAP_AUTO_FREE char *copy = kap_strdup(values);
@@ -132,7 +132,7 @@ static void feed(struct kap_rig *rig, const char *key, int first, const char *va
         if (*v == '_')
             continue;
         KAP_AUTO_FREE char *line = kap_asprintf("%s %s%s %d000000000\n", key, strchr(v, '=') ? "" : "v=", v, first);
-        if (kap_rig_write(rig, "db", "rp", line, &err) != KAP_OK)
+        if (kap_runner_write(rig, "db", "rp", line, &err) != KAP_OK)
             fail_msg("%s", err.msg);
     }
 }
@@ -149,10 +149,10 @@ static void one(const char *script, const char *values, const char *events)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(&w, script);
+    struct kap_runner *rig = task(&w, script);
     feed(rig, "m,h=a", 1, values);
     expect(&w, events);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -174,13 +174,13 @@ TEST(points_without_the_fields_of_the_conditions)
     one(RULE ".keepLevelOnError(FALSE)", "b=2 c=1", "CRITICAL OK 1 0\nOK CRITICAL 2 1\n");
     struct world w; /* without the option: the lines of one collection of Telegraf */
     world_open(&w);
-    struct kap_rig *rig = task(&w, RULE);
+    struct kap_runner *rig = task(&w, RULE);
     for (int second = 1; second <= 3; second++) {
         feed(rig, "system", second, second < 3 ? "b=2" : "b=0");
         feed(rig, "system", second, "uptime=900i");
     }
     expect(&w, "CRITICAL OK 1 0\nOK CRITICAL 3 2\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 #undef RULE
 }
@@ -199,19 +199,19 @@ TEST(levels_gaps)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from()|alert().id('x').topic('x').warn(lambda: \"a\" > 1.0).crit(lambda: \"b\" > 1.0)");
     feed(rig, "m", 1, "a=0,b=0 a=2 b=2 a=0 a=2,b=2 c=1 a=0,b=0");
     expect(&w, "WARNING OK 2 0\nCRITICAL WARNING 3 1\nOK CRITICAL 4 2\nCRITICAL OK 5 0\nOK CRITICAL 6 1\n");
     struct kap_task_stats st;
-    kap_rig_stats(rig, &st);
+    kap_runner_stats(rig, &st);
     int64_t errors = -1;
     for (size_t i = 0; i < st.n; i++)
         if (strcmp(st.nodes[i].node->name, "alert2") == 0)
             errors = st.nodes[i].errors;
     kap_task_stats_done(&st);
     assert_int_equal(errors, 6);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -236,7 +236,7 @@ TEST(state_changes)
         "WARNING OK 2 0\nCRITICAL WARNING 4 2\nWARNING CRITICAL 7 5\nOK WARNING 8 6\nCRITICAL OK 10 0\n");
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from()|alert().id('x').topic('x').crit(lambda: \"v\" > 2.0).stateChangesOnly(10s)");
     static const int at[] = { 1, 5, 11, 12, 20, 21, 35 };
     for (size_t i = 0; i < KAP_COUNT(at); i++)
@@ -246,7 +246,7 @@ TEST(state_changes)
     expect(&w, "CRITICAL OK 1 0\nCRITICAL CRITICAL 11 10\nCRITICAL CRITICAL 21 20\nCRITICAL CRITICAL 35 34\nOK "
                "CRITICAL 36 35\n"
                "CRITICAL OK 51 0\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -255,14 +255,14 @@ TEST(odd_times)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from()|alert().id('x').topic('x').crit(lambda: \"v\" > 2.0).stateChangesOnly(10s)");
     feed(rig, "m", 2000000000, "3");
     feed(rig, "m", 20, "3");
     feed(rig, "m", 30, "3");
     feed(rig, "m", 15, "0");
     expect(&w, "CRITICAL OK 2000000000 0\nCRITICAL CRITICAL 20 0\nCRITICAL CRITICAL 30 10\nOK CRITICAL 15 0\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -283,14 +283,14 @@ TEST(events_after_flapping_report_changes)
     struct world w;
     world_open(&w);
     w.slow = true; /* the node itself must have stored its latest event */
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from()|alert().id('x').topic('x').crit(lambda: \"v\" > 1.0).history(5).flapping(0.25, 0.5)");
     feed(rig, "m", 1, "0 2 0");
     assert_true(w.last->tells_changes);
     feed(rig, "m", 4, "2 0 2 2 2 2 2"); /* flapping begins before the last point */
     expect(&w, "CRITICAL OK 2 0\nOK CRITICAL 3 1\nCRITICAL OK 10 8\n");
     assert_true(w.last->tells_changes);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -319,9 +319,9 @@ TEST(unsent_recoveries_count)
     struct world w;
     world_open(&w);
     for (int i = 0; i < 2; i++) {
-        struct kap_rig *rig = task(&w, script);
+        struct kap_runner *rig = task(&w, script);
         feed(rig, "m", 1 + 10 * i, "3 0");
-        kap_rig_free(rig);
+        kap_runner_free(rig);
     }
     expect(&w, "CRITICAL OK 1 0\nCRITICAL CRITICAL 11 0\n");
     world_close(&w);
@@ -332,18 +332,18 @@ TEST(deadman_with_hours)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(&w,
-                               "stream|from().groupBy('h')|deadman(0.0, 10s, lambda: minute(\"time\") < 1).topic('x')");
+    struct kap_runner *rig = task(
+        &w, "stream|from().groupBy('h')|deadman(0.0, 10s, lambda: minute(\"time\") < 1).topic('x')");
     feed(rig, "m,h=a", 3601, "1");
-    kap_rig_advance(rig, KAP_HOUR + 40 * KAP_S);
+    kap_runner_advance(rig, KAP_HOUR + 40 * KAP_S);
     assert_non_null(strstr(w.events.p, "CRITICAL"));
     const int64_t from_ns = KAP_HOUR + 60 * KAP_S;
-    kap_rig_advance(rig, from_ns);
+    kap_runner_advance(rig, from_ns);
     kap_buf_reset(&w.events);
     feed(rig, "m,h=a", 3661, "1 1 1");
-    kap_rig_advance(rig, from_ns + 100 * KAP_S);
+    kap_runner_advance(rig, from_ns + 100 * KAP_S);
     assert_int_equal(w.events.n, 0);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -394,7 +394,7 @@ TEST(batches)
         "1 25 12 11 25 13 21 25 30 1 1 1", "WARNING OK 6 0\nCRITICAL WARNING 9 3\nOK CRITICAL 12 6\n");
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from().groupBy('h')|window().periodCount(3).everyCount(3)|alert()"
             ".id('{{ index .Tags \"h\" }}').message('{{ .Level }} {{ index .Fields \"v\" }}').topic('x')"
             ".warn(lambda: \"v\" > 10.0).crit(lambda: \"v\" > 20.0)");
@@ -405,7 +405,7 @@ TEST(batches)
     feed(rig, "m,h=a", 4, "11 1 13 1 2 3");
     assert_true(kap_str_is(w.last->message, "OK 1"));
     expect(&w, "CRITICAL OK 2 0\nWARNING CRITICAL 4 2\nOK WARNING 9 7\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -413,7 +413,7 @@ TEST(defaults)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from().groupBy('h')|alert().topic('x').category('c').crit(lambda: \"v\" > 10.0)");
     feed(rig, "cpu,h=a", 1, "v=11.5,s=\"<\"");
     assert_true(kap_str_is(w.last->id, "cpu:h=a"));
@@ -433,7 +433,7 @@ TEST(defaults)
                         "&#34;v&#34;:11.5},&#34;Level&#34;:&#34;CRITICAL&#34;,&#34;Time&#34;:&#34;"
                         "1970-01-01T00:00:01Z&#34;,&#34;Duration"
                         "&#34;:0,&#34;Message&#34;:&#34;cpu:h=a is CRITICAL&#34;}\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -442,7 +442,7 @@ TEST(equal_events_are_counted)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(&w, "stream|from()|alert().id('x').topic('x').crit(lambda: \"v\" > 1.0)");
+    struct kap_runner *rig = task(&w, "stream|from()|alert().id('x').topic('x').crit(lambda: \"v\" > 1.0)");
     for (uint32_t i = 0; i < 3; i++) {
         feed(rig, "m", 1, "2");
         assert_int_equal(w.last->nth, i);
@@ -451,7 +451,7 @@ TEST(equal_events_are_counted)
     feed(rig, "m", 2, "2");
     assert_int_equal(w.last->nth, 0);
     assert_int_equal(w.last->sequence, sequence + 1);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -460,11 +460,11 @@ TEST(output_data)
     struct world w;
     world_open(&w);
     struct kap_buf out = { 0 };
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from().groupBy('h')|alert().id('id-{{ index .Tags \"h\" }}').message('m {{ .Level }}')"
             ".crit(lambda: \"v\" > 10.0).idTag('aid').idField('aidf').levelTag('lvl').levelField('lvlf')"
             ".messageField('msg').durationField('dur')");
-    kap_rig_collect(rig, "alert2", &out);
+    kap_runner_collect(rig, "alert2", &out);
     feed(rig, "m,h=a", 1, "11 _ _ _ 12 _ _ _ 1 1");
     assert_string_equal(
         out.p,
@@ -475,7 +475,7 @@ TEST(output_data)
         "5000000000\n"
         "point m h=a {aid=id-a,h=a,lvl=OK} {aidf=\"id-a\",dur=8000000000i,lvlf=\"OK\",msg=\"m OK\",v=1} 9000000000\n");
     expect(&w, ""); /* neither topic nor handler */
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     kap_buf_done(&out);
     world_close(&w);
 }
@@ -484,11 +484,11 @@ TEST(inhibition)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *host = task(
+    struct kap_runner *host = task(
         &w, "stream|from().measurement('host').groupBy('h')|alert().category('down').id('host').topic('x')"
             ".crit(lambda: \"up\" == 0).inhibit('cpu', 'h')");
-    struct kap_rig *cpu = task(&w, "stream|from().measurement('cpu').groupBy('h')|alert().category('cpu').topic('y')"
-                                   ".id('cpu/{{ index .Tags \"h\" }}').crit(lambda: \"v\" > 10.0)");
+    struct kap_runner *cpu = task(&w, "stream|from().measurement('cpu').groupBy('h')|alert().category('cpu').topic('y')"
+                                      ".id('cpu/{{ index .Tags \"h\" }}').crit(lambda: \"v\" > 10.0)");
     feed(cpu, "cpu,h=a", 1, "20");
     feed(cpu, "cpu,h=b", 1, "20");
     expect(&w, "CRITICAL OK 1 0\nCRITICAL OK 1 0\n");
@@ -500,8 +500,8 @@ TEST(inhibition)
     feed(host, "host,h=a", 4, "up=1i");
     feed(cpu, "cpu,h=a", 5, "22");
     expect(&w, "OK CRITICAL 4 2\nCRITICAL CRITICAL 5 4\n");
-    kap_rig_free(host);
-    kap_rig_free(cpu);
+    kap_runner_free(host);
+    kap_runner_free(cpu);
     world_close(&w);
 }
 
@@ -512,15 +512,15 @@ TEST(restored_state)
     world_open(&w);
     static const char script[] =
         "stream|from()|alert().id('x').crit(lambda: \"v\" > 2.0).stateChangesOnly().log('/tmp/x')";
-    struct kap_rig *rig = task(&w, script);
+    struct kap_runner *rig = task(&w, script);
     feed(rig, "m", 1, "3");
     expect(&w, "CRITICAL OK 1 0\n");
     assert_true(kap_str_is(w.last->topic, "main:t:alert2"));
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     rig = task(&w, script);
     feed(rig, "m", 2, "3 1");
     expect(&w, "OK CRITICAL 3 2\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -532,17 +532,17 @@ TEST(duration_after_an_old_snapshot)
     struct kap_error err;
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(&w, script);
+    struct kap_runner *rig = task(&w, script);
     feed(rig, "m", 1, "3");
-    kap_shard_save(kap_rig_shard(rig), &snapshot);
+    kap_instance_save(kap_runner_instance(rig), &snapshot);
     feed(rig, "m", 2, "1 3");
     expect(&w, "CRITICAL OK 1 0\nOK CRITICAL 2 1\nCRITICAL OK 3 0\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     rig = task(&w, script);
-    assert_int_equal(kap_shard_load(kap_rig_shard(rig), kap_buf_str(&snapshot), false, &err), KAP_OK);
+    assert_int_equal(kap_instance_load(kap_runner_instance(rig), kap_buf_str(&snapshot), false, &err), KAP_OK);
     feed(rig, "m", 4, "3");
     expect(&w, "CRITICAL CRITICAL 4 1\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -555,19 +555,19 @@ static void after_a_snapshot_that_differs(bool lost, const char *values, const c
     struct kap_error err;
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(&w, script);
+    struct kap_runner *rig = task(&w, script);
     feed(rig, "m", 1, "3");
     w.slow = lost;
     feed(rig, "m", 2, "1");
-    kap_shard_save(kap_rig_shard(rig), &snapshot);
+    kap_instance_save(kap_runner_instance(rig), &snapshot);
     feed(rig, "m", 2, lost ? "_" : "3");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     kap_buf_reset(&w.events);
     rig = task(&w, script);
-    assert_int_equal(kap_shard_load(kap_rig_shard(rig), kap_buf_str(&snapshot), false, &err), KAP_OK);
+    assert_int_equal(kap_instance_load(kap_runner_instance(rig), kap_buf_str(&snapshot), false, &err), KAP_OK);
     feed(rig, "m", 3, values);
     expect(&w, events);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -583,14 +583,14 @@ static void after_lost_state(const char *nodes, const char *values, const char *
     struct world w;
     world_open(&w);
     KAP_AUTO_FREE char *script = kap_asprintf("stream|from()|%s.id('x').stateChangesOnly().topic('t')", nodes);
-    struct kap_rig *rig = task(&w, script);
+    struct kap_runner *rig = task(&w, script);
     feed(rig, "m", 1, "1 1 1 1 1");
     kap_buf_reset(&w.events);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     rig = task(&w, script);
     feed(rig, "m", 6, values);
     expect(&w, events);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -620,37 +620,37 @@ TEST(a_periodic_condition_on_a_count_continues_from_a_snapshot)
     struct kap_error err;
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(&w, script);
+    struct kap_runner *rig = task(&w, script);
     feed(rig, "m", 1, "1 1");
     expect(&w, "CRITICAL OK 2 0\n");
-    kap_shard_save(kap_rig_shard(rig), &snapshot);
-    kap_rig_free(rig);
+    kap_instance_save(kap_runner_instance(rig), &snapshot);
+    kap_runner_free(rig);
     rig = task(&w, script);
-    assert_int_equal(kap_shard_load(kap_rig_shard(rig), kap_buf_str(&snapshot), false, &err), KAP_OK);
+    assert_int_equal(kap_instance_load(kap_runner_instance(rig), kap_buf_str(&snapshot), false, &err), KAP_OK);
     feed(rig, "m", 3, "1 1");
     expect(&w, "OK CRITICAL 3 1\nCRITICAL OK 4 0\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
 #define MEAN \
     "stream|from()|window().period(%s)|mean('v')|alert().crit(lambda: \"mean\" > 0.3).stateChangesOnly().topic('t')"
 
-static struct kap_rig *mean_task(struct world *w, const char *period)
+static struct kap_runner *mean_task(struct world *w, const char *period)
 {
     KAP_AUTO_FREE char *script = kap_asprintf(MEAN, period);
     return task(w, script);
 }
 
 /* Replaces the task by one with this period, which gets its state. */
-static void go_on_with(struct world *w, struct kap_rig **rig, const char *period, bool changed)
+static void go_on_with(struct world *w, struct kap_runner **rig, const char *period, bool changed)
 {
     KAP_AUTO_BUF struct kap_buf saved = { 0 };
     struct kap_error err;
-    kap_rig_save(*rig, &saved);
-    kap_rig_free(*rig);
+    kap_runner_save(*rig, &saved);
+    kap_runner_free(*rig);
     *rig = mean_task(w, period);
-    assert_int_equal(kap_shard_load(kap_rig_shard(*rig), kap_buf_str(&saved), changed, &err), KAP_OK);
+    assert_int_equal(kap_instance_load(kap_runner_instance(*rig), kap_buf_str(&saved), changed, &err), KAP_OK);
 }
 
 /* The window grows from 2 to 4 seconds. The task is restarted twice before it is full. */
@@ -658,7 +658,7 @@ static void after_changed_window(const char *before, const char *first, const ch
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = mean_task(&w, "2s");
+    struct kap_runner *rig = mean_task(&w, "2s");
     feed(rig, "m", 1, before);
     kap_buf_reset(&w.events);
     go_on_with(&w, &rig, "4s", true);
@@ -667,7 +667,7 @@ static void after_changed_window(const char *before, const char *first, const ch
     go_on_with(&w, &rig, "4s", false);
     feed(rig, "m", 7, further);
     expect(&w, events);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -693,13 +693,13 @@ TEST(a_changed_count_changes_no_level_until_the_window_is_full)
                 "stream|from()|window().periodCount(%d).everyCount(1)|mean('v')"
                 "|alert().crit(lambda: \"mean\" > 0.3).stateChangesOnly().topic('t')",
                 count);
-            struct kap_rig *rig = task(&w, script);
+            struct kap_runner *rig = task(&w, script);
             kap_buf_reset(&w.events);
             if (saved.n)
-                assert_int_equal(kap_shard_load(kap_rig_shard(rig), kap_buf_str(&saved), true, &err), KAP_OK);
+                assert_int_equal(kap_instance_load(kap_runner_instance(rig), kap_buf_str(&saved), true, &err), KAP_OK);
             feed(rig, "m", saved.n ? 6 : 1, cases[i][saved.n > 0]);
-            kap_rig_save(rig, &saved);
-            kap_rig_free(rig);
+            kap_runner_save(rig, &saved);
+            kap_runner_free(rig);
         }
         expect(&w, cases[i][2]);
         world_close(&w);
@@ -711,11 +711,11 @@ TEST(a_new_window_only_keeps_older_alerts_open)
     struct world w;
     world_open(&w);
     for (int run = 0; run < 2; run++) {
-        struct kap_rig *rig = mean_task(&w, "8s");
-        kap_shard_lose_past(kap_rig_shard(rig), &(struct kap_lost_past){ NULL, INT64_MAX, INT64_MIN });
+        struct kap_runner *rig = mean_task(&w, "8s");
+        kap_instance_lose_past(kap_runner_instance(rig), &(struct kap_lost_past){ NULL, INT64_MAX, INT64_MIN });
         feed(rig, "m", 1 + 5 * run, run ? "0 0 0 0 0 0 0 0 0" : "1 0 0 0 1");
         expect(&w, run ? "OK CRITICAL 14 9\n" : "CRITICAL OK 1 0\nOK CRITICAL 4 3\nCRITICAL OK 5 0\n");
-        kap_rig_free(rig);
+        kap_runner_free(rig);
     }
     world_close(&w);
 }
@@ -727,8 +727,8 @@ TEST(groups_share_an_id)
         struct world w;
         world_open(&w);
         w.slow = slow;
-        struct kap_rig *rig = task(&w,
-                                   "stream|from().groupBy('h')|alert().id('x').topic('x').crit(lambda: \"v\" > 2.0)");
+        struct kap_runner *rig = task(
+            &w, "stream|from().groupBy('h')|alert().id('x').topic('x').crit(lambda: \"v\" > 2.0)");
         feed(rig, "m,h=a", 1, "3");
         feed(rig, "m,h=b", 2, "1");
         feed(rig, "m,h=b", 3, "3");
@@ -736,7 +736,7 @@ TEST(groups_share_an_id)
         /* previousLevel is that of the ID in the topic, if the topic has the event already. */
         expect(&w, slow ? "CRITICAL OK 1 0\nCRITICAL OK 3 0\nOK CRITICAL 4 3\n"
                         : "CRITICAL OK 1 0\nCRITICAL CRITICAL 3 0\nOK CRITICAL 4 3\n");
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         world_close(&w);
     }
 }
@@ -746,7 +746,7 @@ TEST(event_ids_of_a_group_have_separate_states)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from()|alert().id('{{ index .Tags \"h\" }}').topic('x').crit(lambda: \"v\" > 2.0)"
             ".stateChangesOnly()");
     feed(rig, "m,h=a", 1, "3");
@@ -761,7 +761,7 @@ TEST(event_ids_of_a_group_have_separate_states)
     feed(rig, "m,h=a", 7, "1");
     feed(rig, "m,h=b", 7, "3");
     expect(&w, "OK CRITICAL 7 6\nCRITICAL OK 7 0\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -770,7 +770,7 @@ TEST(problems_with_abandoned_event_ids_end)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from().groupBy('h')|alert().id('{{ index .Tags \"h\" }} {{ index .Tags \"r\" }}')"
             ".topic('x').crit(lambda: \"v\" > 0.0).stateChangesOnly()");
     for (int i = 0; i < 3; i++) {
@@ -787,7 +787,7 @@ TEST(problems_with_abandoned_event_ids_end)
     feed(rig, "m,h=b,r=d", 64, "0"); /* the other one was removed */
     feed(rig, "m,h=b,r=d", 65, "0");
     expect(&w, "OK CRITICAL 65 5\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -797,7 +797,7 @@ TEST(many_event_ids_of_a_group)
     enum { HOSTS = 3000 };
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(
+    struct kap_runner *rig = task(
         &w, "stream|from()|alert().id('{{ index .Tags \"h\" }}').topic('x').crit(lambda: \"v\" > 2.0)"
             ".stateChangesOnly()");
     static const char *const values[] = { "3", "3", "0", "0", "3", "3" };
@@ -812,7 +812,7 @@ TEST(many_event_ids_of_a_group)
         assert_int_equal(events, round % 2 ? 0 : HOSTS);
         kap_buf_reset(&w.events);
     }
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -821,13 +821,13 @@ TEST(new_handlers_get_the_previous_level)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(&w, "stream|from()|alert().id('x').topic('named').crit(lambda: \"v\" > 2.0)");
+    struct kap_runner *rig = task(&w, "stream|from()|alert().id('x').topic('named').crit(lambda: \"v\" > 2.0)");
     feed(rig, "m", 1, "3");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     rig = task(&w, "stream|from()|alert().id('x').topic('named').crit(lambda: \"v\" > 2.0).log('/tmp/x')");
     feed(rig, "m", 2, "1");
     expect(&w, "CRITICAL OK 1 0\nOK CRITICAL 2 1\nOK CRITICAL 2 1\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -835,12 +835,12 @@ TEST(handlers_and_topic_get_the_event)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(&w,
-                               "stream|from()|alert().id('x').topic('named').crit(lambda: \"v\" > 2.0).log('/tmp/x')");
+    struct kap_runner *rig = task(
+        &w, "stream|from()|alert().id('x').topic('named').crit(lambda: \"v\" > 2.0).log('/tmp/x')");
     feed(rig, "m", 1, "3");
     expect(&w, "CRITICAL OK 1 0\nCRITICAL OK 1 0\n");
     assert_true(kap_str_is(w.last->topic, "named"));
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -849,20 +849,20 @@ TEST(failing_templates_omit_their_text)
 {
     struct world w;
     world_open(&w);
-    struct kap_rig *rig = task(&w, "stream|from()|alert().id('x').topic('x')"
-                                   ".message('{{ if gt (index .Fields \"v\") true }}y{{ end }}').details('')"
-                                   ".crit(lambda: \"v\" > 10.0)");
+    struct kap_runner *rig = task(&w, "stream|from()|alert().id('x').topic('x')"
+                                      ".message('{{ if gt (index .Fields \"v\") true }}y{{ end }}').details('')"
+                                      ".crit(lambda: \"v\" > 10.0)");
     feed(rig, "m", 1, "11 1");
     expect(&w, "CRITICAL OK 1 0\nOK CRITICAL 2 1\n");
     assert_true(kap_str_is(w.last->message, "x is OK"));
     struct kap_error err;
-    assert_false(kap_rig_failed(rig, &err));
-    kap_rig_free(rig);
+    assert_false(kap_runner_failed(rig, &err));
+    kap_runner_free(rig);
     rig = task(&w, "stream|from()|alert().id('{{ .Nope }}').topic('x').crit(lambda: \"v\" > 10.0)");
     feed(rig, "m", 1, "11");
     expect(&w, "");
-    assert_false(kap_rig_failed(rig, &err));
-    kap_rig_free(rig);
+    assert_false(kap_runner_failed(rig, &err));
+    kap_runner_free(rig);
     world_close(&w);
 }
 
@@ -895,11 +895,11 @@ TEST(bad_definitions)
     world_open(&w);
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         KAP_AUTO_FREE char *script = kap_asprintf("stream|from()|alert()%s", cases[i].alert);
-        struct kap_rig *rig;
+        struct kap_runner *rig;
         struct kap_error err = { 0 };
         const enum kap_status status = start_task(&w, script, &rig, &err);
         if (status == KAP_OK)
-            kap_rig_free(rig);
+            kap_runner_free(rig);
         if (cases[i].message && *cases[i].message)
             assert_string_equal(err.msg, cases[i].message);
         else
@@ -915,17 +915,17 @@ TEST(a_replica_that_lags_has_the_same_flapping_history)
     static const char values[] = "0 1 0 1 0 0 0 0 0 0 0 0 1";
     struct world w;
     world_open(&w);
-    struct kap_rig *ahead = task(&w, script), *behind = task(&w, script);
+    struct kap_runner *ahead = task(&w, script), *behind = task(&w, script);
     feed(ahead, "m", 1, values);
     assert_int_equal(w.last->level, KAP_LEVEL_CRITICAL);
     KAP_AUTO_FREE char *events = kap_strdup(w.events.p);
     expect(&w, events);
     w.slow = true; /* The topic drops the events of a replica that lags. */
-    kap_rig_shard(behind)->continues_replica = true;
+    kap_runner_instance(behind)->continues_replica = true;
     feed(behind, "m", 1, values);
     expect(&w, events);
-    kap_rig_free(ahead);
-    kap_rig_free(behind);
+    kap_runner_free(ahead);
+    kap_runner_free(behind);
     world_close(&w);
 }
 

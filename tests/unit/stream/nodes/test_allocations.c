@@ -26,7 +26,7 @@ static void on_free(const volatile void *p)
 }
 
 /* A point for each group and second, with fields of all types. */
-static void feed(struct kap_rig *rig, const struct kap_tags *const *tags, int64_t first, int64_t n)
+static void feed(struct kap_runner *rig, const struct kap_tags *const *tags, int64_t first, int64_t n)
 {
     const struct kap_field f[] = {
         { kap_sym_c("value"), kap_value_f(1.25) },
@@ -45,7 +45,7 @@ static void feed(struct kap_rig *rig, const struct kap_tags *const *tags, int64_
                                      .tags = tags[i % GROUPS],
                                      .fields = fields,
                                      .nfields = KAP_COUNT(f) };
-        kap_rig_point(rig, "", &p);
+        kap_runner_point(rig, "", &p);
     }
 }
 
@@ -57,12 +57,12 @@ static int64_t allocations_of(const char *script)
         snprintf(host, sizeof host, "h%d", i);
         tags[i] = kap_tags_new(&(struct kap_tag){ kap_sym_c("host"), kap_str(host) }, 1);
     }
-    struct kap_rig *rig = script_rig(script);
+    struct kap_runner *rig = script_rig(script);
     feed(rig, tags, 0, WARM_UP);
     const int64_t before = allocations;
     feed(rig, tags, WARM_UP, COUNTED);
     const int64_t ret = allocations - before;
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     for (int i = 0; i < GROUPS; i++)
         kap_tags_unref(tags[i]);
     return ret;
@@ -96,7 +96,8 @@ TEST(windows_allocate_for_many_points_at_once)
 }
 
 /* One point of each host. */
-static void feed_hosts(struct kap_rig *rig, const struct kap_tags *const *tags, size_t n, double value, int64_t time_ns)
+static void feed_hosts(struct kap_runner *rig, const struct kap_tags *const *tags, size_t n, double value,
+                       int64_t time_ns)
 {
     const struct kap_field f = { kap_sym_c("value"), kap_value_f(value) };
     for (size_t i = 0; i < n; i++) {
@@ -107,7 +108,7 @@ static void feed_hosts(struct kap_rig *rig, const struct kap_tags *const *tags, 
                                      .tags = tags[i],
                                      .fields = &f,
                                      .nfields = 1 };
-        kap_rig_point(rig, "", &p);
+        kap_runner_point(rig, "", &p);
     }
 }
 
@@ -120,7 +121,7 @@ TEST(a_group_that_was_alerted_and_is_well_again_costs_what_it_did_before)
         snprintf(host, sizeof host, "host%d", i);
         tags[i] = kap_tags_new(&(struct kap_tag){ kap_sym_c("host"), kap_str(host) }, 1);
     }
-    struct kap_rig *rig = script_rig(
+    struct kap_runner *rig = script_rig(
         "stream|from().measurement('cpu').groupBy('host')|alert().topic('t').crit(lambda: \"value\" > 5)");
     const size_t empty = ALLOCATED_BYTES();
     feed_hosts(rig, tags, HOSTS, 1, KAP_S);
@@ -132,7 +133,7 @@ TEST(a_group_that_was_alerted_and_is_well_again_costs_what_it_did_before)
     feed_hosts(rig, tags, HOSTS, 1, 3 * KAP_S);
     assert_in_range(script_bytes(rig) - charged, 0, HOSTS * BYTES);
     assert_in_range((ALLOCATED_BYTES() - before) / HOSTS, 0, BYTES);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     for (int i = 0; i < HOSTS; i++)
         kap_tags_unref(tags[i]);
 }

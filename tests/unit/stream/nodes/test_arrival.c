@@ -81,12 +81,12 @@ static char *run(const char *script, uint64_t order)
     struct kap_random data, shuffled;
     char *lines[5 * HOSTS], node[32];
     size_t n;
-    struct kap_rig *rig = script_rig(text);
+    struct kap_runner *rig = script_rig(text);
     for (int id = 0; id < 20; id++)
         for (const char *const *kind = (const char *const[]){ "union", "join", "flatten", NULL }; *kind; kind++) {
             snprintf(node, sizeof node, "%s%d", *kind, id);
-            if (kap_rig_node(rig, node))
-                kap_rig_collect(rig, node, &out);
+            if (kap_runner_node(rig, node))
+                kap_runner_collect(rig, node, &out);
         }
     kap_random_seed(&data, 7);
     kap_random_seed(&shuffled, order);
@@ -99,8 +99,8 @@ static char *run(const char *script, uint64_t order)
             kap_free(lines[i]);
         }
     }
-    kap_rig_finish(rig);
-    kap_rig_free(rig);
+    kap_runner_finish(rig);
+    kap_runner_free(rig);
     assert_true(out.n > 1000);
     return ordered(&out);
 }

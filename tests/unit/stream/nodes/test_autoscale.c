@@ -5,14 +5,14 @@ static int64_t copies;
 static int asked, told;
 static bool leads;
 
-static enum kap_status get(void *ctx, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+static enum kap_status get(void *ctx, const struct kap_scale_target *what, int64_t *ret, struct kap_error *err)
 {
     asked++;
     *ret = copies;
     return kap_str_is(what->name, "gone") ? kap_fail(err, KAP_ENOTFOUND, "there is none") : KAP_OK;
 }
 
-static enum kap_status set(void *ctx, const struct kap_scaled *what, int64_t n, struct kap_error *err)
+static enum kap_status set(void *ctx, const struct kap_scale_target *what, int64_t n, struct kap_error *err)
 {
     if (n == 13)
         return kap_fail(err, KAP_EIO, "no room");
@@ -38,19 +38,19 @@ static struct kap_graph *graph(const char *script)
     return g;
 }
 
-static struct kap_rig *rig_of(struct kap_graph *g, struct kap_buf *out)
+static struct kap_runner *rig_of(struct kap_graph *g, struct kap_buf *out)
 {
     static struct kap_services services;
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     struct kap_error err;
     services = kap_services_none;
     services.scale_get = get;
     services.scale_set = set;
     services.leads = is_first;
     kap_log_set_level(KAP_LOG_OFF);
-    if (kap_rig_new(g, &(struct kap_rig_options){ .services = &services }, &rig, &err) != KAP_OK)
+    if (kap_runner_new(g, &(struct kap_runner_options){ .services = &services }, &rig, &err) != KAP_OK)
         fail_msg("%s", err.msg);
-    kap_rig_collect(rig, g->nodes[g->n - 1]->name, out);
+    kap_runner_collect(rig, g->nodes[g->n - 1]->name, out);
     return rig;
 }
 
@@ -76,7 +76,7 @@ TEST_WITH(changes_come_out, start, NULL)
 {
     struct kap_buf out = { 0 };
     struct kap_graph *g = graph(wanted);
-    struct kap_rig *rig = rig_of(g, &out);
+    struct kap_runner *rig = rig_of(g, &out);
     script_write(rig, "m,g=a,s=web n=2i 1000000000\n");
     assert_out(&out, "");
     script_write(rig, "m,g=a,s=web,x=y n=100i 2000000000\n");
@@ -85,7 +85,7 @@ TEST_WITH(changes_come_out, start, NULL)
     assert_out(&out, "point m g=a {g=a,s=web} {new=1i,old=9i} 3000000000\n");
     assert_int_equal(asked, 1);
     assert_int_equal(copies, 1);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     kap_graph_unref(g);
     kap_buf_done(&out);
 }
@@ -94,13 +94,13 @@ TEST_WITH(what_fails_is_tried_again, start, NULL)
 {
     struct kap_buf out = { 0 };
     struct kap_graph *g = graph("stream|from()|ec2Autoscale().groupNameTag('s').replicas(lambda: \"n\")");
-    struct kap_rig *rig = rig_of(g, &out);
+    struct kap_runner *rig = rig_of(g, &out);
     script_write(rig, "m n=3i 1\nm,s=gone n=3i 2\nm,s=web n=3.0 3\nm,s=web n=13i 4\n");
     assert_out(&out, "");
     assert_int_equal(script_errors(rig, "ec2_autoscale2"), 4);
     script_write(rig, "m,s=web n=4i 5\n");
     assert_out(&out, "point m nil {s=web} {new=4i,old=2i} 5\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     kap_graph_unref(g);
     kap_buf_done(&out);
 }
@@ -112,19 +112,19 @@ TEST_WITH(a_cooldown_outlives_a_restart, start, NULL)
     KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
     struct kap_error err;
     struct kap_graph *g = graph(wanted);
-    struct kap_rig *rig = rig_of(g, &out);
+    struct kap_runner *rig = rig_of(g, &out);
     script_write(rig, "m,g=a,s=web n=5i 1000000000\n");
-    kap_rig_save(rig, &snapshot);
-    kap_rig_free(rig);
+    kap_runner_save(rig, &snapshot);
+    kap_runner_free(rig);
     kap_buf_reset(&out);
     rig = rig_of(g, &out);
-    if (kap_rig_load(rig, kap_buf_str(&snapshot), &err) != KAP_OK)
+    if (kap_runner_load(rig, kap_buf_str(&snapshot), &err) != KAP_OK)
         fail_msg("%s", err.msg);
     script_write(rig, "m,g=a,s=web n=6i 10000000000\n");
     assert_out(&out, "");
     script_write(rig, "m,g=a,s=web n=7i 11000000000\n");
     assert_out(&out, "point m g=a {g=a,s=web} {new=7i,old=5i} 11000000000\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     kap_graph_unref(g);
     kap_buf_done(&out);
 }
@@ -134,7 +134,7 @@ TEST_WITH(one_member_does_it, start, NULL)
     struct kap_buf out = { 0 };
     struct kap_graph *g = graph("stream|from()|k8sAutoscale().resourceName('web').currentField('now')"
                                 ".replicas(lambda: \"now\" + \"n\")");
-    struct kap_rig *rig = rig_of(g, &out);
+    struct kap_runner *rig = rig_of(g, &out);
     leads = false;
     script_write(rig, "m n=1i 1\n");
     assert_out(&out, "");
@@ -148,7 +148,7 @@ TEST_WITH(one_member_does_it, start, NULL)
     leads = true;
     script_write(rig, "m n=1i 4\n");
     assert_out(&out, "point m nil {kind=deployments,namespace=default,resource=web} {new=8i,old=7i} 4\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     kap_graph_unref(g);
     kap_buf_done(&out);
 }

@@ -6,31 +6,31 @@
 TEST(an_idle_group_gets_a_barrier)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from().groupBy('g')|barrier().idle(300ms)|log()");
-    kap_rig_collect(rig, "barrier2", &out);
+    struct kap_runner *rig = script_rig("stream|from().groupBy('g')|barrier().idle(300ms)|log()");
+    kap_runner_collect(rig, "barrier2", &out);
     script_write(rig, "m,g=a v=1 1000\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + 299 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 299 * MS);
     script_write(rig, "m,g=a v=2 2000\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + 299 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 299 * MS);
     assert_string_equal(out.p, "point m g=a {g=a} {v=1} 1000\npoint m g=a {g=a} {v=2} 2000\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + 1 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 1 * MS);
     script_write(rig, "m,g=a v=3 3000\n"); /* older than the barrier */
     script_write(rig, "m,g=a v=4 300002000\n");
     assert_string_equal(out.p,
                         "point m g=a {g=a} {v=1} 1000\npoint m g=a {g=a} {v=2} 2000\n"
                         "barrier g=a 300002000\npoint m g=a {g=a} {v=3} 3000\npoint m g=a {g=a} {v=4} 300002000\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(periods_are_the_same_instants_everywhere)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from().groupBy('g')|barrier().period(700ms)|log()");
-    kap_rig_collect(rig, "barrier2", &out);
-    kap_rig_advance(rig, INT64_C(1234567890));
+    struct kap_runner *rig = script_rig("stream|from().groupBy('g')|barrier().period(700ms)|log()");
+    kap_runner_collect(rig, "barrier2", &out);
+    kap_runner_advance(rig, INT64_C(1234567890));
     script_write(rig, "m,g=a v=1 1000\nm,g=b v=1 1000\n");
     kap_buf_reset(&out);
-    kap_rig_advance(rig, kap_rig_now(rig) + 1000 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 1000 * MS);
     int barriers = 0;
     for (const char *at = out.p; (at = strstr(at, "barrier ")); at++) {
         const char *time = strchr(strchr(at, ' ') + 1, ' ');
@@ -38,17 +38,17 @@ TEST(periods_are_the_same_instants_everywhere)
         barriers++;
     }
     assert_true(barriers >= 2);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(groups_that_are_deleted_leave_nothing)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig(
+    struct kap_runner *rig = script_rig(
         "stream|from().groupBy('g')|barrier().idle(10ms).delete(TRUE)|window().period(1h).every(1h)|mean('v')");
-    kap_rig_collect(rig, "barrier2", &out);
+    kap_runner_collect(rig, "barrier2", &out);
     script_write(rig, "m,g=0 v=1 1\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + 100 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 100 * MS);
     assert_string_equal(out.p, "point m g=0 {g=0} {v=1} 1\nbarrier g=0 10000001\ndelete g=0\n");
     const int64_t empty = script_bytes(rig);
     for (int round = 0; round < 20; round++) {
@@ -57,22 +57,22 @@ TEST(groups_that_are_deleted_leave_nothing)
             kap_buf_addf(&b, "m,g=%d v=%d %d\n", round * 100 + i % 50, i, i);
         script_write(rig, b.p);
         assert_true(script_bytes(rig) > empty);
-        kap_rig_advance(rig, kap_rig_now(rig) + 100 * MS);
+        kap_runner_advance(rig, kap_runner_now(rig) + 100 * MS);
         assert_int_equal(script_bytes(rig), empty);
     }
-    assert_true(kap_groups_limit(kap_rig_groups(rig)) < 200);
-    kap_rig_free(rig);
+    assert_true(kap_groups_limit(kap_runner_groups(rig)) < 200);
+    kap_runner_free(rig);
 }
 
 /* Two sides whose groups end one after the other. */
-static struct kap_rig *two_ends(const char *tail, const char *node, struct kap_buf *out)
+static struct kap_runner *two_ends(const char *tail, const char *node, struct kap_buf *out)
 {
     KAP_AUTO_FREE char *script = kap_asprintf(
         "var a = stream|from().measurement('a').groupBy('g')|barrier().idle(10ms).delete(TRUE)\n"
         "var b = stream|from().measurement('b').groupBy('g')|barrier().idle(20ms).delete(TRUE)\n%s",
         tail);
-    struct kap_rig *rig = script_rig(script);
-    kap_rig_collect(rig, node, out);
+    struct kap_runner *rig = script_rig(script);
+    kap_runner_collect(rig, node, out);
     return rig;
 }
 
@@ -82,80 +82,80 @@ TEST(a_join_keeps_a_group_for_the_other_side)
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     static const char script[] = "a|window().period(1ms).every(1ms)|mean('v')|join(b|window().period(1ms).every(1ms)|"
                                  "mean('v')).as('x', 'y')|log()";
-    struct kap_rig *rig = two_ends(script, "join10", &out);
+    struct kap_runner *rig = two_ends(script, "join10", &out);
     const int64_t empty = script_bytes(rig);
     script_write(rig, "a,g=1 v=1 1000000\nb,g=1 v=2 1000000\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + 10 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 10 * MS);
     assert_int_equal(out.n, 0);
-    kap_rig_advance(rig, kap_rig_now(rig) + 10 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 10 * MS);
     assert_string_equal(out.p, "point a g=1 {g=1} {x.mean=1,y.mean=2} 2000000\ndelete g=1\n");
     assert_int_equal(script_bytes(rig), empty);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(a_join_may_end_a_group_with_either_side)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = two_ends("a|join(b).as('x', 'y').fill(0.0).deleteAll(TRUE)|log()", "join6", &out);
+    struct kap_runner *rig = two_ends("a|join(b).as('x', 'y').fill(0.0).deleteAll(TRUE)|log()", "join6", &out);
     script_write(rig, "a,g=1 v=1 1000000\nb,g=1 v=2 2000000\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + 10 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 10 * MS);
     assert_string_equal(out.p, "point a g=1 {g=1} {x.v=1,y.v=0} 1000000\nbarrier g=1 2000000\n"
                                "point b g=1 {g=1} {x.v=0,y.v=2} 2000000\ndelete g=1\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(a_union_ends_a_group_in_its_turn)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = two_ends("a|union(b)|log()", "union6", &out);
+    struct kap_runner *rig = two_ends("a|union(b)|log()", "union6", &out);
     const int64_t empty = script_bytes(rig);
     script_write(rig, "a,g=1 v=1 1000000\na,g=2 v=2 9000000\nb,g=1 v=3 2000000\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + 10 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 10 * MS);
     assert_string_equal(out.p, "point a g=1 {g=1} {v=1} 1000000\npoint b g=1 {g=1} {v=3} 2000000\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + 10 * MS);
-    kap_rig_finish(rig);
+    kap_runner_advance(rig, kap_runner_now(rig) + 10 * MS);
+    kap_runner_finish(rig);
     assert_string_equal(out.p, "point a g=1 {g=1} {v=1} 1000000\npoint b g=1 {g=1} {v=3} 2000000\n"
                                "point a g=2 {g=2} {v=2} 9000000\nbarrier g=1 11000000\nbarrier g=2 19000000\n"
                                "delete g=2\nbarrier g=1 22000000\ndelete g=1\n");
     assert_int_equal(script_bytes(rig), empty);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(flatten_lets_go_with_a_barrier)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from().groupBy('g')|barrier().idle(10ms)|flatten().on('h')|log()");
-    kap_rig_collect(rig, "flatten3", &out);
+    struct kap_runner *rig = script_rig("stream|from().groupBy('g')|barrier().idle(10ms)|flatten().on('h')|log()");
+    kap_runner_collect(rig, "flatten3", &out);
     script_write(rig, "m,g=a,h=x v=1 1\nm,g=a,h=y v=2 1\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + 10 * MS);
+    kap_runner_advance(rig, kap_runner_now(rig) + 10 * MS);
     assert_string_equal(out.p, "point m g=a {g=a} {x.v=1,y.v=2} 1\nbarrier g=a 10000001\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(stats_report_of_nothing)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from().groupBy('g')|deadman(0.0, 100ms)");
-    kap_rig_collect(rig, "stats2", &out);
-    kap_rig_advance(rig, INT64_C(1100000000));
+    struct kap_runner *rig = script_rig("stream|from().groupBy('g')|deadman(0.0, 100ms)");
+    kap_runner_collect(rig, "stats2", &out);
+    kap_runner_advance(rig, INT64_C(1100000000));
     assert_string_equal(out.p, "point stats nil {} {emitted=0i} 1100000000\n");
     kap_buf_reset(&out);
     script_write(rig, "m,g=a v=1 1\n");
-    kap_rig_advance(rig, INT64_C(1200000000));
+    kap_runner_advance(rig, INT64_C(1200000000));
     assert_string_equal(out.p, "point stats g=a {g=a} {emitted=1i} 1200000000\ndelete nil\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(stats_report_what_a_node_emitted)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("var s = stream|from().groupBy('g')\ns|stats(100ms)|log()");
-    kap_rig_collect(rig, "stats2", &out);
+    struct kap_runner *rig = script_rig("var s = stream|from().groupBy('g')\ns|stats(100ms)|log()");
+    kap_runner_collect(rig, "stats2", &out);
     script_write(rig, "m,g=b v=1 1\nm,g=a v=1 1\nm,g=b v=1 1\n");
-    kap_rig_advance(rig, INT64_C(1100000000));
+    kap_runner_advance(rig, INT64_C(1100000000));
     assert_string_equal(out.p, "point stats g=b {g=b} {emitted=2i} 1100000000\n"
                                "point stats g=a {g=a} {emitted=1i} 1100000000\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_refused("stream|from()|stats(0s)", "stats node must have positive interval");
 }
 
@@ -168,23 +168,23 @@ TEST(stats_remember_groups_over_a_restart)
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = script_rig(script);
+    struct kap_runner *rig = script_rig(script);
     script_write(rig, "m,g=a v=1 1\nm,g=b v=1 1\n");
-    kap_rig_advance(rig, INT64_C(1100000000));
-    kap_rig_save(rig, &snapshot);
-    kap_rig_free(rig);
+    kap_runner_advance(rig, INT64_C(1100000000));
+    kap_runner_save(rig, &snapshot);
+    kap_runner_free(rig);
 
     rig = script_rig(script);
-    kap_rig_collect(rig, "derivative4", &out);
-    assert_int_equal(kap_rig_load(rig, kap_buf_str(&snapshot), &err), KAP_OK);
+    kap_runner_collect(rig, "derivative4", &out);
+    assert_int_equal(kap_runner_load(rig, kap_buf_str(&snapshot), &err), KAP_OK);
     script_write(rig, "m,g=a v=1 1\n");
-    kap_rig_advance(rig, INT64_C(1100000000));
+    kap_runner_advance(rig, INT64_C(1100000000));
     assert_int_equal(out.n, 0);
     script_write(rig, "m,g=a v=1 1\nm,g=a v=1 1\n");
-    kap_rig_advance(rig, INT64_C(1200000000));
+    kap_runner_advance(rig, INT64_C(1200000000));
     assert_string_equal(out.p, "point stats g=a {g=a} {emitted=2} 1200000000\n"
                                "point stats g=b {g=b} {emitted=0} 1200000000\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(bad_properties_are_refused)
@@ -202,11 +202,11 @@ TEST(bad_properties_are_refused)
 static void assert_at(const char *script, const char *lines, int64_t seconds, const char *node, const char *expected)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig(script);
-    kap_rig_collect(rig, node, &out);
+    struct kap_runner *rig = script_rig(script);
+    kap_runner_collect(rig, node, &out);
     script_write(rig, lines);
-    kap_rig_advance(rig, seconds * SECOND);
-    kap_rig_free(rig);
+    kap_runner_advance(rig, seconds * SECOND);
+    kap_runner_free(rig);
     assert_string_equal(out.n ? out.p : "", expected);
 }
 
@@ -258,16 +258,16 @@ TEST(a_join_passes_a_barrier_on_when_both_sides_are_there)
 TEST(a_group_that_ended_on_both_sides_of_a_union_begins_anew)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig(
+    struct kap_runner *rig = script_rig(
         "var a = stream|from().measurement('a').groupBy('g')|barrier().idle(5s).delete(TRUE)\n"
         "var b = stream|from().measurement('b').groupBy('g')|barrier().idle(5s).delete(TRUE)\n"
         "a|union(b)|stateCount(lambda: TRUE)|log()");
-    kap_rig_collect(rig, "state_count7", &out);
+    kap_runner_collect(rig, "state_count7", &out);
     script_write(rig, "a,g=1 v=1 1" S "\nb,g=1 v=1 2" S "\n");
-    kap_rig_advance(rig, 30 * SECOND);
+    kap_runner_advance(rig, 30 * SECOND);
     kap_buf_reset(&out);
     script_write(rig, "a,g=1 v=1 30" S "\nb,g=1 v=1 30" S "\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_string_equal(out.p, "barrier g=1 7" S "\ndelete g=1\npoint b g=1 {g=1} {state_count=1i,v=1} 30" S
                                "\npoint a g=1 {g=1} {state_count=2i,v=1} 30" S "\n");
 }

@@ -2,8 +2,8 @@
 #include "test.h"
 #include "script.h"
 
-#include "stream/runtime/run.h"
-#include "stream/runtime/surge.h"
+#include "stream/runtime/instance.h"
+#include "stream/runtime/amplification.h"
 
 /* `level` is there `n` times: '@' is the number of each, '#' that of the one before, in `last` the latest. */
 static char *script(int n, const char *first, const char *level, const char *last)
@@ -34,9 +34,9 @@ TEST(each_node_is_looked_at_once)
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         KAP_AUTO_FREE char *text = script(60, cases[i].first, cases[i].level, cases[i].last);
-        struct kap_rig *rig = script_rig(text);
-        kap_rig_finish(rig);
-        kap_rig_free(rig);
+        struct kap_runner *rig = script_rig(text);
+        kap_runner_finish(rig);
+        kap_runner_free(rig);
     }
 }
 
@@ -47,11 +47,11 @@ TEST(the_end_of_a_group_gets_through)
                                       "var a@ = a#|where(lambda: \"v\" > 9)|union(a#|where(lambda: \"v\" > 9))\n",
                                       "a#|log()\n");
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig(text);
-    kap_rig_collect(rig, "log43", &out);
+    struct kap_runner *rig = script_rig(text);
+    kap_runner_collect(rig, "log43", &out);
     script_write(rig, "m,h=a v=1 1000000000\n");
-    kap_rig_advance(rig, INT64_C(10) * 1000000000);
-    kap_rig_free(rig);
+    kap_runner_advance(rig, INT64_C(10) * 1000000000);
+    kap_runner_free(rig);
     assert_non_null(out.p);
     assert_non_null(strstr(out.p, "delete h=a"));
 }
@@ -69,18 +69,18 @@ TEST(a_renamed_group_ends_once_with_the_last_of_its_groups)
 {
     const int64_t second = 1000000000;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig(
+    struct kap_runner *rig = script_rig(
         "var s = stream|from().groupBy('h').groupByMeasurement()|barrier().idle(5s).delete(TRUE)\n"
         "var b = s|where(lambda: \"v\" < 0)\n"
         "s|where(lambda: \"v\" > 0)|union(b).rename('u')|log()");
-    kap_rig_collect(rig, "union6", &out);
+    kap_runner_collect(rig, "union6", &out);
     script_write(rig, "m,h=a v=1 1000000000\n");
-    kap_rig_advance(rig, 4 * second);
+    kap_runner_advance(rig, 4 * second);
     script_write(rig, "n,h=a v=1 4000000000\n");
-    kap_rig_advance(rig, 8 * second);
+    kap_runner_advance(rig, 8 * second);
     assert_int_equal(count(out.p, "delete"), 0);
-    kap_rig_advance(rig, 12 * second);
-    kap_rig_free(rig);
+    kap_runner_advance(rig, 12 * second);
+    kap_runner_free(rig);
     assert_int_equal(count(out.p, "delete u\nh=a\n"), 1);
     assert_int_equal(count(out.p, "delete"), 1);
 }
@@ -88,25 +88,25 @@ TEST(a_renamed_group_ends_once_with_the_last_of_its_groups)
 /* A point that becomes two at each union is no work that ends. */
 TEST(what_becomes_too_much_ends_the_task)
 {
-    struct kap_rig *rig = script_rig("var a = stream|from()\na|union(a)|log()");
-    struct kap_node *n = kap_rig_node(rig, "union3");
-    struct kap_surge s = { 0 };
+    struct kap_runner *rig = script_rig("var a = stream|from()\na|union(a)|log()");
+    struct kap_node *n = kap_runner_node(rig, "union3");
+    struct kap_amplification s = { 0 };
     struct kap_error err = { 0 };
     assert_non_null(n);
-    for (int i = 0; i < KAP_SURGE_MAX; i++)
-        if (!kap_surge_goes_on(n, &s, 5))
+    for (int i = 0; i < KAP_AMPLIFICATION_MAX; i++)
+        if (!kap_amplification_goes_on(n, &s, 5))
             fail_msg("it ended after %d", i);
     script_write(rig, "m v=1 1\n"); /* another message: counted anew */
-    for (int i = 0; i < KAP_SURGE_MAX + KAP_SURGE_STEP; i++)
-        if (!kap_surge_goes_on(n, &s, 5))
+    for (int i = 0; i < KAP_AMPLIFICATION_MAX + KAP_SURGE_STEP; i++)
+        if (!kap_amplification_goes_on(n, &s, 5))
             fail_msg("it ended after %d", i);
-    assert_false(kap_surge_goes_on(n, &s, 5));
-    assert_true(kap_rig_failed(rig, &err));
+    assert_false(kap_amplification_goes_on(n, &s, 5));
+    assert_true(kap_runner_failed(rig, &err));
     assert_non_null(strstr(err.msg, "merged with themselves"));
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
-static void write_hosts(struct kap_rig *rig, const char *name, int n)
+static void write_hosts(struct kap_runner *rig, const char *name, int n)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     for (int i = 0; i < n; i++)
@@ -118,31 +118,32 @@ static void write_hosts(struct kap_rig *rig, const char *name, int n)
 TEST(many_points_of_one_time_are_no_loop)
 {
     struct kap_error err = { 0 };
-    struct kap_rig *rig = script_rig("var a = stream|from().measurement('a')\nvar b = stream|from().measurement('b')\n"
-                                     "var c = stream|from().measurement('c')\na|union(b)|union(c)|log()");
+    struct kap_runner *rig = script_rig(
+        "var a = stream|from().measurement('a')\nvar b = stream|from().measurement('b')\n"
+        "var c = stream|from().measurement('c')\na|union(b)|union(c)|log()");
     write_hosts(rig, "c", 1);
-    write_hosts(rig, "a", KAP_SURGE_MAX + 10);
+    write_hosts(rig, "a", KAP_AMPLIFICATION_MAX + 10);
     write_hosts(rig, "b", 1);
-    kap_rig_finish(rig);
-    if (kap_rig_failed(rig, &err))
+    kap_runner_finish(rig);
+    if (kap_runner_failed(rig, &err))
         fail_msg("%s", err.msg);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(many_points_of_one_batch_are_no_loop)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct kap_error err = { 0 };
-    struct kap_rig *rig = script_rig("var a = batch|query('SELECT v FROM d.r.a').period(1s).every(1s)|trickle()\n"
-                                     "var b = batch|query('SELECT v FROM d.r.b').period(1s).every(1s)|trickle()\n"
-                                     "a|union(b)|log()");
-    for (int i = 0; i < KAP_SURGE_MAX + 100; i++)
+    struct kap_runner *rig = script_rig("var a = batch|query('SELECT v FROM d.r.a').period(1s).every(1s)|trickle()\n"
+                                        "var b = batch|query('SELECT v FROM d.r.b').period(1s).every(1s)|trickle()\n"
+                                        "a|union(b)|log()");
+    for (int i = 0; i < KAP_AMPLIFICATION_MAX + 100; i++)
         kap_buf_adds(&lines, "m v=1 1\n");
-    assert_int_equal(kap_rig_write_batch(rig, "query1", "m", 10, "", lines.p, &err), KAP_OK);
-    kap_rig_finish(rig);
-    if (kap_rig_failed(rig, &err))
+    assert_int_equal(kap_runner_write_batch(rig, "query1", "m", 10, "", lines.p, &err), KAP_OK);
+    kap_runner_finish(rig);
+    if (kap_runner_failed(rig, &err))
         fail_msg("%s", err.msg);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 int main(void)

@@ -36,11 +36,11 @@ static void stop_log(struct lines *l, int handle)
     kap_buf_done(&l->text);
 }
 
-static int64_t errors_of(struct kap_rig *rig, const char *node)
+static int64_t errors_of(struct kap_runner *rig, const char *node)
 {
     struct kap_task_stats st;
     int64_t errors = -1;
-    kap_rig_stats(rig, &st);
+    kap_runner_stats(rig, &st);
     for (size_t i = 0; i < st.n; i++)
         if (strcmp(st.nodes[i].node->name, node) == 0)
             errors = st.nodes[i].errors;
@@ -51,28 +51,28 @@ static int64_t errors_of(struct kap_rig *rig, const char *node)
 TEST(an_error_is_reported_with_its_place)
 {
     struct lines l = { 0 };
-    struct kap_rig *rig = script_rig("stream|from().groupBy('g')|eval(lambda: \"v\" + 1.0).as('x')");
+    struct kap_runner *rig = script_rig("stream|from().groupBy('g')|eval(lambda: \"v\" + 1.0).as('x')");
     const int handle = start_log(&l);
     script_write(rig, "m,g=a,h=q w=1i,s=\"t\" 5\n");
     assert_int_equal(l.n, 1);
     assert_string_equal(l.text.p, "task=test node=eval2 group=g=a point=m,g=a,h=q w=1i,s=\"t\" 5 err=error evaluating "
                                   "expression: invalid math operator + for type missing \n");
     stop_log(&l, handle);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(many_errors_are_counted_but_not_reported)
 {
     struct lines l = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from().groupBy('g')|eval(lambda: \"v\" + 1.0).as('x')");
-    kap_rig_collect(rig, "eval2", &out);
+    struct kap_runner *rig = script_rig("stream|from().groupBy('g')|eval(lambda: \"v\" + 1.0).as('x')");
+    kap_runner_collect(rig, "eval2", &out);
     const int handle = start_log(&l);
     for (int i = 0; i < 25; i++)
         script_write(rig, "m,g=a w=1 5\nm,g=b v=1 5\n");
     assert_int_equal(l.n, 10);
     assert_int_equal(errors_of(rig, "eval2"), 25);
-    kap_rig_advance(rig, kap_rig_now(rig) + INT64_C(1000000000));
+    kap_runner_advance(rig, kap_runner_now(rig) + INT64_C(1000000000));
     kap_buf_reset(&l.text);
     script_write(rig, "m,g=a w=1 6\n");
     assert_int_equal(l.n, 11);
@@ -82,19 +82,19 @@ TEST(many_errors_are_counted_but_not_reported)
     for (const char *p = out.p; (p = strstr(p, "g=b")); p += 3)
         others++;
     assert_int_equal(others, 2 * 25); /* group and tags of each point */
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(quiet_nodes_count_only)
 {
     struct lines l = { 0 };
-    struct kap_rig *rig = script_rig("stream|from()|where(lambda: \"v\" > 1.0).quiet()");
+    struct kap_runner *rig = script_rig("stream|from()|where(lambda: \"v\" > 1.0).quiet()");
     const int handle = start_log(&l);
     script_write(rig, "m w=1 5\n");
     assert_int_equal(l.n, 0);
     assert_int_equal(errors_of(rig, "where2"), 1);
     stop_log(&l, handle);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 int main(void)

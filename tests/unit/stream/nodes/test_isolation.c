@@ -82,12 +82,12 @@ static void run(const char *head, const char *tail, bool beside, int large, stru
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 }, all = { 0 };
     KAP_AUTO_FREE char *script = kap_asprintf("stream|from().measurement('m').groupBy('g')%s|%s", head, tail);
-    struct kap_rig *rig = script_rig(script);
+    struct kap_runner *rig = script_rig(script);
     struct kap_task_stats st;
     struct kap_random r;
     int64_t t_ns = 10000;
-    kap_rig_stats(rig, &st);
-    kap_rig_collect(rig, st.nodes[st.n - 1].node->name, &all);
+    kap_runner_stats(rig, &st);
+    kap_runner_collect(rig, st.nodes[st.n - 1].node->name, &all);
     kap_task_stats_done(&st);
     kap_random_seed(&r, 1);
     for (int i = 0; i < LINES; i++) {
@@ -97,9 +97,9 @@ static void run(const char *head, const char *tail, bool beside, int large, stru
         good_line(i, &b);
         script_write(rig, b.p);
     }
-    kap_rig_finish(rig);
+    kap_runner_finish(rig);
     only_b(&all, ret);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(groups_do_not_disturb_each_other)

@@ -1,7 +1,7 @@
 #include "stream/nodes/script.h"
 
-#include "stream/nodes/multi.h"
-#include "stream/runtime/run.h"
+#include "stream/nodes/parent_queue.h"
+#include "stream/runtime/instance.h"
 
 #define TWO "var a = stream|from().measurement('a').groupBy('g')\nvar b = stream|from().measurement('b').groupBy('g')\n"
 
@@ -44,17 +44,17 @@ TEST(a_snapshot_has_the_columns_of_a_side)
     static const char *const script = TWO "a|join(b).as('x', 'y').fill(0)|log()";
     KAP_AUTO_BUF struct kap_buf out = { 0 }, saved = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = script_rig(script);
+    struct kap_runner *rig = script_rig(script);
     script_write(rig, "a v=1 10\nb w=2.5 10\n");
-    kap_rig_save(rig, &saved);
-    kap_rig_free(rig);
+    kap_runner_save(rig, &saved);
+    kap_runner_free(rig);
     rig = script_rig(script);
-    kap_rig_collect(rig, "join4", &out);
-    if (kap_rig_load(rig, kap_buf_str(&saved), &err) != KAP_OK)
+    kap_runner_collect(rig, "join4", &out);
+    if (kap_runner_load(rig, kap_buf_str(&saved), &err) != KAP_OK)
         fail_msg("%s", err.msg);
     script_write(rig, "a v=1 20\n");
-    kap_rig_finish(rig);
-    kap_rig_free(rig);
+    kap_runner_finish(rig);
+    kap_runner_free(rig);
     assert_string_equal(out.p, "point a g= {g=} {x.v=1,y.w=0} 20\n");
 }
 
@@ -63,13 +63,13 @@ static void assert_restarted(const char *script, struct kap_str saved, const cha
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = script_rig(script);
-    kap_rig_collect(rig, "join4", &out);
-    if (kap_rig_load(rig, saved, &err) != KAP_OK)
+    struct kap_runner *rig = script_rig(script);
+    kap_runner_collect(rig, "join4", &out);
+    if (kap_runner_load(rig, saved, &err) != KAP_OK)
         fail_msg("%s", err.msg);
     script_write(rig, lines);
-    kap_rig_finish(rig);
-    kap_rig_free(rig);
+    kap_runner_finish(rig);
+    kap_runner_free(rig);
     assert_non_null(out.p);
     assert_string_equal(out.p, expected);
 }
@@ -120,9 +120,9 @@ TEST(the_state_of_a_group_suits_earlier_releases)
     struct kap_group *kg;
     void *gs;
     uint32_t at = 0;
-    struct kap_rig *rig = script_rig(TWO "a|join(b).as('x', 'y').fill(0).tolerance(1u)|log()");
+    struct kap_runner *rig = script_rig(TWO "a|join(b).as('x', 'y').fill(0).tolerance(1u)|log()");
     script_write(rig, "a,g=1 v=1 1400\nb,g=1 v=1 1400\n");
-    struct kap_node *n = kap_rig_node(rig, "join4");
+    struct kap_node *n = kap_runner_node(rig, "join4");
     assert_true(kap_node_next_group(n, &at, &kg, &gs));
     n->run->save(n, n->state, gs, kg, &out);
     assert_int_equal(kap_snap_reader(&r, kap_buf_str(&out), 4, &err), KAP_OK);
@@ -134,7 +134,7 @@ TEST(the_state_of_a_group_suits_earlier_releases)
     }
     assert_int_equal(kap_snap_get_u64(&r), 0);
     assert_int_equal(kap_snap_end(&r, &err), KAP_OK);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 /* One list of columns for each group that differs, not for each that there was; all are in the snapshot. */
@@ -143,7 +143,7 @@ TEST(columns_take_as_much_memory_as_there_are)
     enum { FIELDS = 400, GROUPS = 100 };
     static const char script[] = TWO "a|join(b).as('x', 'y').fill(0)|log()";
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, saved = { 0 };
-    struct kap_rig *rig = script_rig(script);
+    struct kap_runner *rig = script_rig(script);
     script_write(rig, "a,g=x v=1 1\nb,g=x f=1 1\n");
     const int64_t before = script_bytes(rig);
     for (int i = 0; i < FIELDS; i++)
@@ -155,8 +155,8 @@ TEST(columns_take_as_much_memory_as_there_are)
     for (int i = 0; i < GROUPS; i++)
         kap_buf_addf(&lines, "a,g=%d v=1 1000\nb,g=%d g%d=1 1000\n", i, i, i);
     script_write(rig, lines.p);
-    kap_rig_save(rig, &saved);
-    kap_rig_free(rig);
+    kap_runner_save(rig, &saved);
+    kap_runner_free(rig);
     assert_restarted(script, kap_buf_str(&saved), "a,g=0 v=2 2000\na,g=99 v=2 2000\n",
                      "point a g=0 {g=0} {x.v=2,y.g0=0} 2000\npoint a g=99 {g=99} {x.v=2,y.g99=0} 2000\n");
 }
@@ -164,11 +164,11 @@ TEST(columns_take_as_much_memory_as_there_are)
 /* Only what goes because nothing comes is worth an error. */
 TEST(what_has_no_partner_at_the_end_is_no_error)
 {
-    struct kap_rig *rig = script_rig(TWO "a|join(b).as('x', 'y')|log()");
+    struct kap_runner *rig = script_rig(TWO "a|join(b).as('x', 'y')|log()");
     script_write(rig, "a v=1 10\nb v=2 10\na v=3 20\n");
-    kap_rig_finish(rig);
+    kap_runner_finish(rig);
     assert_int_equal(script_errors(rig, "join4"), 0);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(the_delimiter_may_be_empty)
@@ -239,14 +239,14 @@ TEST(batches_are_joined_within_the_tolerance)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = script_rig("var a = batch|query('SELECT v FROM d.r.a').period(1s).every(1s)\n"
-                                     "var b = batch|query('SELECT v FROM d.r.b').period(1s).every(1s)\n"
-                                     "a|join(b).as('x', 'y').tolerance(1u).fill(0)|log()");
-    kap_rig_collect(rig, "join4", &out);
-    assert_int_equal(kap_rig_write_batch(rig, "query1", "m", 9000, "", "m v=1 400\nm v=2 3000\nm v=3 5450\n", &err),
+    struct kap_runner *rig = script_rig("var a = batch|query('SELECT v FROM d.r.a').period(1s).every(1s)\n"
+                                        "var b = batch|query('SELECT v FROM d.r.b').period(1s).every(1s)\n"
+                                        "a|join(b).as('x', 'y').tolerance(1u).fill(0)|log()");
+    kap_runner_collect(rig, "join4", &out);
+    assert_int_equal(kap_runner_write_batch(rig, "query1", "m", 9000, "", "m v=1 400\nm v=2 3000\nm v=3 5450\n", &err),
                      KAP_OK);
-    assert_int_equal(kap_rig_write_batch(rig, "query2", "m", 9000, "", "m w=4 600\nm w=5 5600\n", &err), KAP_OK);
-    kap_rig_free(rig);
+    assert_int_equal(kap_runner_write_batch(rig, "query2", "m", 9000, "", "m w=4 600\nm w=5 5600\n", &err), KAP_OK);
+    kap_runner_free(rig);
     assert_string_equal(out.p,
                         "begin m nil 9000\n  point m nil {} {x.v=1,y.w=4} 0\n  point m nil {} {x.v=2,y.w=0} 3000\n"
                         "  point m nil {} {x.v=3,y.w=5} 5000\nend\n");
@@ -335,13 +335,14 @@ TEST(batches_may_begin_with_the_newest)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = script_rig("var a = batch|query('SELECT v FROM d.r.a').period(1s).every(1s)\n"
-                                     "var b = batch|query('SELECT v FROM d.r.b').period(1s).every(1s)\n"
-                                     "a|join(b).as('x', 'y')|log()");
-    kap_rig_collect(rig, "join4", &out);
-    assert_int_equal(kap_rig_write_batch(rig, "query1", "m", 40, "", "m v=3 30\nm v=1 10\n", &err), KAP_OK);
-    assert_int_equal(kap_rig_write_batch(rig, "query2", "m", 40, "", "m v=6 30\nm v=5 20\nm v=4 10\n", &err), KAP_OK);
-    kap_rig_free(rig);
+    struct kap_runner *rig = script_rig("var a = batch|query('SELECT v FROM d.r.a').period(1s).every(1s)\n"
+                                        "var b = batch|query('SELECT v FROM d.r.b').period(1s).every(1s)\n"
+                                        "a|join(b).as('x', 'y')|log()");
+    kap_runner_collect(rig, "join4", &out);
+    assert_int_equal(kap_runner_write_batch(rig, "query1", "m", 40, "", "m v=3 30\nm v=1 10\n", &err), KAP_OK);
+    assert_int_equal(kap_runner_write_batch(rig, "query2", "m", 40, "", "m v=6 30\nm v=5 20\nm v=4 10\n", &err),
+                     KAP_OK);
+    kap_runner_free(rig);
     assert_string_equal(out.p, "begin m nil 40\n  point m nil {} {x.v=1,y.v=4} 10\n"
                                "  point m nil {} {x.v=3,y.v=6} 30\nend\n");
 }
@@ -364,21 +365,23 @@ TEST(batches_are_joined_point_by_point)
 TEST(a_barrier_lets_the_other_side_go)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("var a = stream|from().measurement('a')\nvar b = stream|from().measurement('b')\n"
-                                     "a|join(b).as('x', 'y').fill(0)|log()");
-    kap_rig_collect(rig, "join4", &out);
+    struct kap_runner *rig = script_rig(
+        "var a = stream|from().measurement('a')\nvar b = stream|from().measurement('b')\n"
+        "a|join(b).as('x', 'y').fill(0)|log()");
+    kap_runner_collect(rig, "join4", &out);
     script_write(rig, "a v=1 10\na v=2 20\n");
     assert_int_equal(out.n, 0);
-    struct kap_group *g = kap_groups_get(kap_rig_groups(rig), &(struct kap_dims){ 0 }, kap_sym_c("b"), kap_tags_empty);
-    kap_rig_barrier(rig, "from2", &(struct kap_barrier){ .time_ns = 15, .group = g });
+    struct kap_group *g = kap_groups_get(kap_runner_groups(rig), &(struct kap_dims){ 0 }, kap_sym_c("b"),
+                                         kap_tags_empty);
+    kap_runner_barrier(rig, "from2", &(struct kap_barrier){ .time_ns = 15, .group = g });
     assert_string_equal(out.p, "point a nil {} {x.v=1,y.v=0} 10\nbarrier nil 15\n");
-    kap_group_unref(kap_rig_groups(rig), g);
-    kap_rig_free(rig);
+    kap_group_unref(kap_runner_groups(rig), g);
+    kap_runner_free(rig);
 }
 
 TEST(memory_comes_back)
 {
-    struct kap_rig *rig = script_rig(TWO "a|join(b).as('x', 'y')|log()");
+    struct kap_runner *rig = script_rig(TWO "a|join(b).as('x', 'y')|log()");
     script_write(rig, "a,g=1 v=1 1\nb,g=1 v=1 1\n");
     const int64_t before = script_bytes(rig);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -388,7 +391,7 @@ TEST(memory_comes_back)
     assert_true(script_bytes(rig) > before);
     script_write(rig, "b,g=1 v=1 1000\na,g=1 v=1 1000\n");
     assert_int_equal(script_bytes(rig), before);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(bad_properties_are_refused)

@@ -18,8 +18,8 @@ static char *output(const char *script, const char *node, const struct sent *v, 
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 }, line = { 0 }, saved = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = script_rig(script);
-    kap_rig_collect(rig, node, &out);
+    struct kap_runner *rig = script_rig(script);
+    kap_runner_collect(rig, node, &out);
     for (size_t i = 0; i < n; i++) {
         kap_buf_reset(&line);
         kap_buf_addf(&line, "m,h=%d v=%d %lld000\n", v[i].host, v[i].value, (long long)v[i].time_us);
@@ -27,15 +27,15 @@ static char *output(const char *script, const char *node, const struct sent *v, 
         if (!restarts || i % 50)
             continue;
         kap_buf_reset(&saved);
-        kap_rig_save(rig, &saved);
-        kap_rig_free(rig);
+        kap_runner_save(rig, &saved);
+        kap_runner_free(rig);
         rig = script_rig(script);
-        kap_rig_collect(rig, node, &out);
-        if (kap_rig_load(rig, kap_buf_str(&saved), &err) != KAP_OK)
+        kap_runner_collect(rig, node, &out);
+        if (kap_runner_load(rig, kap_buf_str(&saved), &err) != KAP_OK)
             fail_msg("%s", err.msg);
     }
-    kap_rig_finish(rig);
-    kap_rig_free(rig);
+    kap_runner_finish(rig);
+    kap_runner_free(rig);
     return kap_buf_take(&out);
 }
 
@@ -77,25 +77,25 @@ TEST(shuffled_input_gives_the_output_of_sorted_input)
 TEST(what_is_later_still_is_counted)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from().lateness(10u)|log()");
-    kap_rig_collect(rig, "from1", &out);
+    struct kap_runner *rig = script_rig("stream|from().lateness(10u)|log()");
+    kap_runner_collect(rig, "from1", &out);
     script_write(rig, "m v=1 100000\nm v=2 90000\nm v=3 89000\nm v=4 120000\n");
     assert_string_equal(out.p, "point m nil {} {v=2} 90000\npoint m nil {} {v=1} 100000\n");
     assert_int_equal(script_errors(rig, "from1"), 1);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(the_last_points_come_when_nothing_follows)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from().lateness(10s)|log()");
-    kap_rig_collect(rig, "from1", &out);
+    struct kap_runner *rig = script_rig("stream|from().lateness(10s)|log()");
+    kap_runner_collect(rig, "from1", &out);
     script_write(rig, "m v=1 100\n");
-    kap_rig_advance(rig, kap_rig_now(rig) + INT64_C(9000000000));
+    kap_runner_advance(rig, kap_runner_now(rig) + INT64_C(9000000000));
     assert_int_equal(out.n, 0);
-    kap_rig_advance(rig, kap_rig_now(rig) + INT64_C(1000000000));
+    kap_runner_advance(rig, kap_runner_now(rig) + INT64_C(1000000000));
     assert_string_equal(out.p, "point m nil {} {v=1} 100\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 int main(void)

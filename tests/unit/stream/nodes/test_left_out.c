@@ -2,7 +2,7 @@
 #include "stream/nodes/script.h"
 
 #include "base/duration.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 #include "test.h"
 
 #define S "000000000"
@@ -11,7 +11,7 @@ enum { HOUR = 3600, START = 480000 * HOUR }; /* seconds */
 
 struct trial {
     const char *script, *node;
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     struct kap_buf values; /* the first field of each point of `node` */
 };
 
@@ -25,7 +25,7 @@ static void open_rig(struct trial *t, int64_t now_ns)
 {
     struct kap_error err;
     OK(script_open(t->script, now_ns, &t->rig, &err), &err);
-    kap_rig_capture(t->rig, t->node, &(struct kap_capture){ .ctx = &t->values, .point = add_value });
+    kap_runner_capture(t->rig, t->node, &(struct kap_capture){ .ctx = &t->values, .point = add_value });
 }
 
 static void begin_trial(struct trial *t, const char *script, const char *node)
@@ -38,31 +38,31 @@ static void move_state(struct trial *t)
 {
     KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
     struct kap_error err;
-    const int64_t now_ns = kap_rig_now(t->rig);
-    kap_rig_save(t->rig, &snapshot);
-    kap_rig_free(t->rig);
+    const int64_t now_ns = kap_runner_now(t->rig);
+    kap_runner_save(t->rig, &snapshot);
+    kap_runner_free(t->rig);
     open_rig(t, now_ns);
-    OK(kap_rig_load(t->rig, kap_buf_str(&snapshot), &err), &err);
+    OK(kap_runner_load(t->rig, kap_buf_str(&snapshot), &err), &err);
 }
 
 /* The point arrives `at` seconds after the start, and is dated `off` seconds after that. */
 static void send_point(struct trial *t, int at, int off, const char *point)
 {
     KAP_AUTO_FREE char *line = kap_asprintf("%s %d" S "\n", point, START + at + off);
-    kap_rig_come_to(t->rig, (START + at) * KAP_S);
+    kap_runner_come_to(t->rig, (START + at) * KAP_S);
     script_write(t->rig, line);
 }
 
 static void end_trial(struct trial *t, const char *values)
 {
-    kap_rig_free(t->rig);
+    kap_runner_free(t->rig);
     STR_EQ(kap_buf_str(&t->values), values);
     kap_buf_done(&t->values);
 }
 
-static int64_t count_reason(struct kap_rig *rig, const char *node, size_t list, const char *part)
+static int64_t count_reason(struct kap_runner *rig, const char *node, size_t list, const char *part)
 {
-    const struct kap_node *n = kap_rig_node(rig, node);
+    const struct kap_node *n = kap_runner_node(rig, node);
     const struct kap_node_reason *reasons = n ? n->reasons : NULL;
     for (size_t i = list; reasons && i < list + KAP_NODE_REASONS; i++)
         if (reasons[i].text && strstr(reasons[i].text, part))
@@ -150,7 +150,7 @@ TEST(points_that_were_under_way_at_a_barrier_count_in_the_next_window)
     begin_trial(&t, BY_SITE "|barrier().period(10s)|window().period(10s).every(10s).align()|sum('v')", "sum4");
     for (int at = 2; at < 22; at++)
         send_point(&t, at, -2, "m,site=x v=1");
-    kap_rig_advance(t.rig, (START + 40) * KAP_S);
+    kap_runner_advance(t.rig, (START + 40) * KAP_S);
     assert_int_equal(count_reason(t.rig, "barrier2", KAP_REASONS_LATE, "last barrier"), 4);
     assert_int_equal(count_reason(t.rig, "window3", KAP_REASONS_LATE, "open window"), 4);
     end_trial(&t, "8 10 2 0 ");
@@ -158,7 +158,7 @@ TEST(points_that_were_under_way_at_a_barrier_count_in_the_next_window)
     begin_trial(&t, BY_SITE "|barrier().idle(2s)|window().period(2s).every(2s)|sum('v')", "sum4");
     send_point(&t, 0, 0, "m,site=x v=1");
     send_point(&t, 5, -4, "m,site=x v=7");
-    kap_rig_advance(t.rig, (START + 9) * KAP_S);
+    kap_runner_advance(t.rig, (START + 9) * KAP_S);
     end_trial(&t, "1 0 7 0 ");
 }
 
@@ -190,14 +190,14 @@ TEST(each_node_says_why_it_drops_points)
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         KAP_AUTO_FREE char *script = kap_asprintf("var s = stream|from().groupBy('h')\n%s|log()", cases[i].script);
-        struct kap_rig *rig = script_rig(script);
+        struct kap_runner *rig = script_rig(script);
         script_write(rig, "m,h=a v=1 1" S "\nm,h=a v=1 1" S "\nm,h=a v=3 2" S "\nm,h=a v=0 4" S "\n");
-        kap_rig_advance(rig, 5 * KAP_S);
-        kap_rig_finish(rig);
+        kap_runner_advance(rig, 5 * KAP_S);
+        kap_runner_finish(rig);
         const int64_t count = count_reason(rig, cases[i].node, KAP_REASONS_DROPPED, cases[i].why);
         if (count != cases[i].count)
             fail_msg("%s: %lld dropped", cases[i].script, (long long)count);
-        kap_rig_free(rig);
+        kap_runner_free(rig);
     }
 }
 
@@ -222,9 +222,9 @@ TEST(the_sum_of_no_points_has_the_type_of_the_field)
     }
     begin_trial(&t, BY_SITE "|barrier().period(10s)|window().period(10s).every(10s)|sum('v')", "sum4");
     send_point(&t, 0, 0, "m v=9i");
-    kap_rig_advance(t.rig, (START + 10) * KAP_S);
+    kap_runner_advance(t.rig, (START + 10) * KAP_S);
     move_state(&t);
-    kap_rig_advance(t.rig, (START + 30) * KAP_S);
+    kap_runner_advance(t.rig, (START + 30) * KAP_S);
     end_trial(&t, "9i 0i 0i ");
 }
 

@@ -6,11 +6,11 @@
 #define RULE "|alert().crit(lambda: \"v\" > 1.0)"
 
 /* The number of points that leave from1. */
-static size_t passed(struct kap_rig *rig, const char *lines)
+static size_t passed(struct kap_runner *rig, const char *lines)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     size_t n = 0;
-    kap_rig_collect(rig, "from1", &out);
+    kap_runner_collect(rig, "from1", &out);
     script_write(rig, lines);
     for (size_t i = 0; i < out.n; i++)
         n += out.p[i] == '\n';
@@ -30,11 +30,11 @@ TEST(each_series_has_its_own_time)
 
 TEST(a_point_far_ahead_of_the_clock_makes_none_old)
 {
-    struct kap_rig *rig = script_rig("stream|from().maxAge(100u)|log()");
+    struct kap_runner *rig = script_rig("stream|from().maxAge(100u)|log()");
     assert_int_equal(passed(rig, "m v=1 900000\nm v=1 9000000000000000000\nm v=1 901000\nm v=1 902000\n"), 4);
     assert_int_equal(passed(rig, "m v=1 -9000000000000000000\n"), 0);
     assert_int_equal(script_errors(rig, "from1"), 1);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(the_times_survive_restarts)
@@ -46,14 +46,14 @@ TEST(the_times_survive_restarts)
         kap_buf_addf(&old, "m,h=%d v=1 1000\n", i);
     }
     for (int run = 0; run < 4; run++) {
-        struct kap_rig *rig = script_rig(run < 3 ? "stream|from().maxAge(100u)|log()" : "stream|from()|log()");
+        struct kap_runner *rig = script_rig(run < 3 ? "stream|from().maxAge(100u)|log()" : "stream|from()|log()");
         if (run)
-            assert_int_equal(kap_rig_load(rig, kap_buf_str(&saved), &err), KAP_OK);
+            assert_int_equal(kap_runner_load(rig, kap_buf_str(&saved), &err), KAP_OK);
         static const size_t expected[] = { 100, 1, 0, 100 };
         assert_int_equal(passed(rig, run == 0 ? lines.p : run == 1 ? "m,h=7 v=1 901000\n" : old.p), expected[run]);
         kap_buf_reset(&saved);
-        kap_rig_save(rig, &saved);
-        kap_rig_free(rig);
+        kap_runner_save(rig, &saved);
+        kap_runner_free(rig);
     }
 }
 
@@ -72,10 +72,10 @@ TEST(the_configuration_applies_to_what_serves_only_alerts)
     };
     script_registry.defaults.max_point_age_ns = 100 * KAP_MS;
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
-        struct kap_rig *rig = script_rig(cases[i].script);
+        struct kap_runner *rig = script_rig(cases[i].script);
         if (passed(rig, "m v=1 900000000\nm v=1 1000\n") != (cases[i].drops ? 1U : 2U))
             fail_msg("%s", cases[i].script);
-        kap_rig_free(rig);
+        kap_runner_free(rig);
     }
     script_registry.defaults.max_point_age_ns = 0;
 }

@@ -58,13 +58,13 @@ TEST(lateness_is_not_counted_from_the_future)
 TEST(an_idle_barrier_does_not_shut_out_the_present)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from()|barrier().idle(5s)|log()");
-    kap_rig_collect(rig, "barrier2", &out);
+    struct kap_runner *rig = script_rig("stream|from()|barrier().idle(5s)|log()");
+    kap_runner_collect(rig, "barrier2", &out);
     script_write(rig, "m v=1 " FUTURE "\n");
-    kap_rig_advance(rig, INT64_C(7000000000));
+    kap_runner_advance(rig, INT64_C(7000000000));
     script_write(rig, "m v=2 7" S "\nm v=3 2" S "\n"); /* the last one is late */
-    kap_rig_advance(rig, INT64_C(12000000000));
-    kap_rig_free(rig);
+    kap_runner_advance(rig, INT64_C(12000000000));
+    kap_runner_free(rig);
     assert_string_equal(out.p, "point m nil {} {v=1} " FUTURE "\nbarrier nil 3000000005" S "\npoint m nil {} {v=2} 7" S
                                "\npoint m nil {} {v=3} 2" S "\nbarrier nil 12" S "\n");
 }
@@ -128,12 +128,12 @@ TEST(rows_may_begin_with_the_newest)
         KAP_AUTO_FREE char *script = kap_asprintf("batch|query('SELECT v FROM d.r.m').period(1m).every(1m)|%s|log()",
                                                   cases[i].call);
         struct kap_error err;
-        struct kap_rig *rig = script_rig(script);
-        kap_rig_collect(rig, cases[i].node, &out);
-        assert_int_equal(kap_rig_write_batch(rig, "query1", "m", INT64_C(60000000000), "",
-                                             "m v=40 30" S "\nm v=20 20" S "\nm v=10 10" S "\n", &err),
+        struct kap_runner *rig = script_rig(script);
+        kap_runner_collect(rig, cases[i].node, &out);
+        assert_int_equal(kap_runner_write_batch(rig, "query1", "m", INT64_C(60000000000), "",
+                                                "m v=40 30" S "\nm v=20 20" S "\nm v=10 10" S "\n", &err),
                          KAP_OK);
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         assert_string_equal(out.p, expected);
     }
 }

@@ -1,8 +1,8 @@
 /* Nodes that reach outside the task, with services that take notes. */
 #include "alerts/notify/httppost.h"
 #include "stream/nodes/script.h"
-#include "base/receipt.h"
-#include "stream/runtime/run.h"
+#include "base/completion.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/services.h"
 #include "stream/nodes/sideload.h"
 #include "stream/nodes/sideload_reload.h"
@@ -47,9 +47,9 @@ static enum kap_status influxdb_write(void *ctx, const struct kap_influxdb_lines
 {
     kap_buf_addf(&notes, "%.*s.%.*s %.*s:\n%.*s", KAP_STR_ARG(w->db), KAP_STR_ARG(w->rp), KAP_STR_ARG(w->precision),
                  KAP_STR_ARG(w->lines));
-    kap_receipt_unref(written.receipt);
+    kap_completion_unref(written.receipt);
     written = *w;
-    kap_receipt_ref(w->receipt);
+    kap_completion_ref(w->receipt);
     return http_status == 204 ? KAP_OK : kap_fail(err, KAP_EIO, "no");
 }
 
@@ -88,7 +88,7 @@ static const struct kap_node_type *const nodes[] = {
     &kap_node_sideload,  &kap_node_log,          NULL,
 };
 
-static enum kap_status open_rig(const char *text, struct kap_rig **ret, struct kap_error *err)
+static enum kap_status open_rig(const char *text, struct kap_runner **ret, struct kap_error *err)
 {
     static const struct kap_registry registry = { .nodes = nodes };
     struct kap_tick_script *s;
@@ -101,28 +101,28 @@ static enum kap_status open_rig(const char *text, struct kap_rig **ret, struct k
     kap_tick_script_free(s);
     if (st != KAP_OK)
         return st;
-    st = kap_rig_new(g, &(struct kap_rig_options){ .now_ns = SECOND, .services = &services }, ret, err);
+    st = kap_runner_new(g, &(struct kap_runner_options){ .now_ns = SECOND, .services = &services }, ret, err);
     kap_graph_unref(g);
     return st;
 }
 
-static struct kap_rig *must_open(const char *text, struct kap_buf *out, const char *node)
+static struct kap_runner *must_open(const char *text, struct kap_buf *out, const char *node)
 {
-    struct kap_rig *rig = NULL;
+    struct kap_runner *rig = NULL;
     struct kap_error err;
     if (open_rig(text, &rig, &err) != KAP_OK)
         fail_msg("%s\n%s", text, err.msg);
     if (out)
-        kap_rig_collect(rig, node, out);
+        kap_runner_collect(rig, node, out);
     return rig;
 }
 
 static void assert_fails(const char *text, const char *message)
 {
-    struct kap_rig *rig = NULL;
+    struct kap_runner *rig = NULL;
     struct kap_error err = { .msg = "" };
     if (open_rig(text, &rig, &err) == KAP_OK) {
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         fail_msg("%s\nwas accepted", text);
     }
     assert_string_equal(err.msg, message);
@@ -132,7 +132,7 @@ TEST(posts_are_json_and_keep_the_status)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     http_status = 503;
-    struct kap_rig *rig = must_open(
+    struct kap_runner *rig = must_open(
         "stream|from().groupBy('h')|httpPost('http://x/').header('X-B', '2').codeField('c')", &out, "http_post2");
     script_write(rig, "m,h=a v=1 1000000000\n");
     assert_string_equal(notes.p, "POST http://x/ [Content-Type: application/json, X-B: 2] {\"series\":[{\"name\":\"m\","
@@ -140,7 +140,7 @@ TEST(posts_are_json_and_keep_the_status)
                                  "01Z\",1]]}]}\n");
     assert_string_equal(out.p, "point m h=a {h=a} {c=503i,v=1} 1000000000\n");
     assert_int_equal(script_errors(rig, "http_post2"), 1);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     kap_buf_reset(&out);
     http_status = 0;
     rig = must_open("stream|from()|window().periodCount(2).everyCount(2)|httpPost().endpoint('e').codeField('c')", &out,
@@ -148,16 +148,16 @@ TEST(posts_are_json_and_keep_the_status)
     script_write(rig, "m v=1 1\nm v=2 2\n");
     assert_string_equal(notes.p, "POST http://e/ [X-A: 1, Authorization: Basic dTpw] m");
     assert_string_equal(out.p, "begin m nil 2\n  point m nil {} {c=0i,v=1} 1\n  point m nil {} {c=0i,v=2} 2\nend\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_fails("stream|from()|httpPost().endpoint('nowhere')", "endpoint 'nowhere' does not exist");
     assert_fails("stream|from()|httpPost('http://x').header('authenticate', 'x')", "cannot set 'authenticate' header");
 }
 
-static int64_t count_of(struct kap_rig *rig, const char *counter)
+static int64_t count_of(struct kap_runner *rig, const char *counter)
 {
     struct kap_task_stats st;
     int64_t found = -1;
-    kap_rig_stats(rig, &st);
+    kap_runner_stats(rig, &st);
     const struct kap_node_stats *out = &st.nodes[st.n - 1];
     for (size_t i = 0; i < out->ncounters; i++)
         if (strcmp(out->counter_names[i], counter) == 0)
@@ -169,7 +169,7 @@ static int64_t count_of(struct kap_rig *rig, const char *counter)
 TEST(influxdb_gets_whole_buffers)
 {
     http_status = 204;
-    struct kap_rig *rig = must_open(
+    struct kap_runner *rig = must_open(
         "stream|from()|influxDBOut().database('d').measurement('o').tag('t', 'v w').buffer(2).precision('s').create()",
         NULL, NULL);
     assert_string_equal(notes.p, "create d \n");
@@ -179,12 +179,12 @@ TEST(influxdb_gets_whole_buffers)
     script_write(rig, "m s=\"x\" 2000000000\nm v=3 3000000000\n");
     assert_string_equal(notes.p, "d.rp s:\no,h=a,t=v\\ w b=2i,z=1 1\no,t=v\\ w s=\"x\" 2\n");
     kap_buf_reset(&notes);
-    kap_rig_advance(rig, kap_rig_now(rig) + 10 * SECOND);
+    kap_runner_advance(rig, kap_runner_now(rig) + 10 * SECOND);
     assert_string_equal(notes.p, "d.rp s:\no,t=v\\ w v=3 3\n");
     http_status = 500;
     script_write(rig, "m v=4 4\nm v=5 5\n");
     assert_int_equal(script_errors(rig, "influxdb_out2"), 1);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 /* What was handed over is not there yet. */
@@ -193,23 +193,23 @@ TEST(influxdb_points_are_of_one_replica_from_a_recovery_until_the_state_is_saved
 {
     KAP_AUTO_BUF struct kap_buf saved = { 0 };
     http_status = 204;
-    struct kap_rig *rig = must_open("stream|from()|influxDBOut().database('d').buffer(1)", NULL, NULL);
-    kap_shard_set_recovery(kap_rig_shard(rig), KAP_RECOVERY_MOVED, false);
+    struct kap_runner *rig = must_open("stream|from()|influxDBOut().database('d').buffer(1)", NULL, NULL);
+    kap_instance_set_recovery(kap_runner_instance(rig), KAP_RECOVERY_MOVED, false);
     script_write(rig, "m v=1 1\n");
     assert_true(written.single && written.last_ns == 1);
-    kap_shard_set_recovery(kap_rig_shard(rig), KAP_RECOVERY_NONE, false);
+    kap_instance_set_recovery(kap_runner_instance(rig), KAP_RECOVERY_NONE, false);
     script_write(rig, "m v=2 2\n");
     assert_true(written.single && written.last_ns == 2);
-    kap_rig_save(rig, &saved);
+    kap_runner_save(rig, &saved);
     script_write(rig, "m v=3 3\n");
     assert_true(!written.single && written.last_ns == 3);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(influxdb_points_count_when_they_arrive)
 {
     http_status = 204;
-    struct kap_rig *rig = must_open("stream|from()|influxDBOut().database('d').buffer(3)", NULL, NULL);
+    struct kap_runner *rig = must_open("stream|from()|influxDBOut().database('d').buffer(3)", NULL, NULL);
     script_write(rig, "m v=1 5\nm v=2 3\nm v=3 4\n");
     assert_int_equal(written.points, 3);
     assert_int_equal(written.first_ns, 3);
@@ -219,19 +219,19 @@ TEST(influxdb_points_count_when_they_arrive)
     script_write(rig, "m v=4 6\nm v=5 7\nm v=6 8\n");
     assert_int_equal(count_of(rig, "points_written"), 2);
     assert_int_equal(count_of(rig, "write_errors"), 1);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     written.receipt->told(written.receipt, 1, 0); /* the task has gone */
-    kap_receipt_unref(written.receipt);
+    kap_completion_unref(written.receipt);
     written = (struct kap_influxdb_lines){ 0 };
 }
 
 TEST(loopback_goes_where_it_is_reported)
 {
-    struct kap_rig *rig = must_open(
+    struct kap_runner *rig = must_open(
         "stream|from()|kapacitorLoopback().database('d').retentionPolicy('r').measurement('o')", NULL, NULL);
     script_write(rig, "m v=1 7\n");
     assert_string_equal(notes.p, "d.r.o 7\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_fails("stream|from()|kapacitorLoopback()", "must specify a database");
     assert_fails("stream|from()|kapacitorLoopback().database('d')", "must specify a retention policy");
     assert_fails("dbrp \"d\".\"r\"\nstream|from()|kapacitorLoopback().database('d').retentionPolicy('r')",
@@ -268,10 +268,10 @@ TEST(sideload_reads_files_as_they_are_saved)
         KAP_AUTO_BUF struct kap_buf out = { 0 };
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, files[i][0]);
         write_file(dir, files[i][0], files[i][1]);
-        struct kap_rig *rig = must_open(script, &out, "sideload2");
+        struct kap_runner *rig = must_open(script, &out, "sideload2");
         script_write(rig, "m v=1 1\n");
         assert_string_equal(out.p, "point m nil {owner=Jörg} {id=9007199254740993i,limit=80,s=\"shared\",v=1} 1\n");
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         assert_int_equal(unlink(path), 0);
     }
     assert_int_equal(rmdir(dir), 0);
@@ -290,7 +290,7 @@ TEST(sideload_converts_and_reloads)
         ".field('f', 0.5).field('s', 'd').field('i', 4).field('b', FALSE).tag('t', 'n')"
         "|log()",
         dir);
-    struct kap_rig *rig = must_open(script, &out, "sideload2");
+    struct kap_runner *rig = must_open(script, &out, "sideload2");
     script_write(rig, "m,h=a v=1 1\nm,h=b v=2 2\n");
     assert_string_equal(out.p, "point m nil {h=a,t=on} {b=true,f=12,i=4i,s=\"5\",v=1} 1\n"
                                "point m nil {h=b,t=n} {b=false,f=1,i=9i,s=\"true\",v=2} 2\n");
@@ -306,7 +306,7 @@ TEST(sideload_converts_and_reloads)
     script_write(rig, "m,h=b v=2 4\n"); /* an error, and the old values */
     assert_string_equal(out.p, "point m nil {h=b,t=n} {b=false,f=2,i=4i,s=\"d\",v=2} 4\n");
     assert_int_equal(script_errors(rig, "sideload2"), 2);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     static const char *const names[] = { "a.yml", "all.json", "notes.txt" };
     for (size_t i = 0; i < KAP_COUNT(names); i++) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, names[i]);
@@ -319,7 +319,7 @@ TEST(sideload_converts_and_reloads)
                     "sideload2");
     script_write(rig, "m v=1 1\n");
     assert_string_equal(out.p, "point m nil {} {limit=7i,v=1} 1\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_fails("stream|from()|sideload().source('file://rel')", "sideload source path must be absolute \"rel\"");
     assert_fails("stream|from()|sideload().source('ftp://x')",
                  "unsupported source scheme \"ftp\", must be 'file', 'http', or 'https'");
@@ -342,14 +342,14 @@ TEST(sideload_takes_texts_as_they_are_written)
         KAP_AUTO_BUF struct kap_buf out = { 0 };
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, files[i][0]);
         write_file(dir, files[i][0], files[i][1]);
-        struct kap_rig *rig = must_open(script, &out, "sideload2");
+        struct kap_runner *rig = must_open(script, &out, "sideload2");
         assert_int_equal(unlink(path), 0);
         assert_int_equal(symlink(path, path), 0); /* not even root can read it, so the values stay */
         reload_sources();
         script_write(rig, "m v=1 1\n");
         assert_string_equal(out.p, "point m nil {a=NO,b=0100,c=1.10,f=none} {d=\"+1555\",e=1.1,v=1} 1\n");
         assert_int_equal(script_errors(rig, "sideload2"), 1);
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         assert_int_equal(unlink(path), 0);
     }
     assert_int_equal(rmdir(dir), 0);
@@ -367,7 +367,7 @@ TEST(sideload_keeps_its_values_when_a_url_responds_with_an_error)
                     { 200, "7" } };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     http_status = 200;
-    struct kap_rig *rig = must_open(
+    struct kap_runner *rig = must_open(
         "stream|from()|sideload().source('http://s/').order('x.json').field('limit', 1)|log()", &out, "sideload2");
     for (size_t i = 0; i < KAP_COUNT(replies); i++) {
         http_status = replies[i].status;
@@ -379,7 +379,7 @@ TEST(sideload_keeps_its_values_when_a_url_responds_with_an_error)
         assert_int_equal(script_errors(rig, "sideload2"), i + 1);
     }
     http_body = NULL;
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 static int done(void **state)

@@ -47,14 +47,14 @@ TEST(eval_makes_tags)
 
 TEST(an_error_drops_the_point_and_is_counted)
 {
-    struct kap_rig *rig = script_rig(FROM "|eval(lambda: \"v\" + 1.0).as('a')|log()");
+    struct kap_runner *rig = script_rig(FROM "|eval(lambda: \"v\" + 1.0).as('a')|log()");
     script_write(rig, "m w=1 1\nm v=\"s\" 2\nm v=1 3\nm v=1i 4\n");
     assert_int_equal(script_errors(rig, "eval2"), 3);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     rig = script_rig(FROM "|eval(lambda: \"v\" + 1.0).as('a').quiet()|log()");
     script_write(rig, "m w=1 1\n");
     assert_int_equal(script_errors(rig, "eval2"), 0);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_refused("stream|from()|eval(lambda: \"v\")",
                    "must specify same number of expressions and .as() names: got 0 as names, and 1 expressions.");
     assert_refused("stream|from()|eval(lambda: \"v\").as('a').tags('b')",

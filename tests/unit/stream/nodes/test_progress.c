@@ -33,23 +33,23 @@ TEST(a_union_holds_a_point_back_for_a_second)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 }, saved = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = script_rig(TWO "a|union(b)|log()"), *other = script_rig(TWO "a|union(b)|log()");
-    kap_rig_collect(rig, "union4", &out);
+    struct kap_runner *rig = script_rig(TWO "a|union(b)|log()"), *other = script_rig(TWO "a|union(b)|log()");
+    kap_runner_collect(rig, "union4", &out);
     script_write(rig, "a,g=1 v=1 10\nb,g=1 v=2 10\na,g=2 v=3 10\n");
     assert_string_equal(out.p, "point b g=1 {g=1} {v=2} 10\npoint a g=1 {g=1} {v=1} 10\n");
-    kap_rig_save(rig, &saved);
+    kap_runner_save(rig, &saved);
     kap_buf_reset(&out);
-    kap_rig_advance(rig, kap_rig_now(rig) + INT64_C(1000000000));
+    kap_runner_advance(rig, kap_runner_now(rig) + INT64_C(1000000000));
     assert_string_equal(out.p, "point a g=2 {g=2} {v=3} 10\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 
     kap_buf_reset(&out);
-    kap_rig_collect(other, "union4", &out);
-    if (kap_rig_load(other, kap_buf_str(&saved), &err) != KAP_OK)
+    kap_runner_collect(other, "union4", &out);
+    if (kap_runner_load(other, kap_buf_str(&saved), &err) != KAP_OK)
         fail_msg("%s", err.msg);
-    kap_rig_advance(other, kap_rig_now(other) + INT64_C(2000000000));
+    kap_runner_advance(other, kap_runner_now(other) + INT64_C(2000000000));
     assert_string_equal(out.p, "point a g=2 {g=2} {v=3} 10\n");
-    kap_rig_free(other);
+    kap_runner_free(other);
 }
 
 /* As many steps for each as there are parents, however many wait. */
@@ -57,8 +57,8 @@ TEST(a_union_holds_back_many_points_of_one_series)
 {
     enum { POINTS = 100000 };
     KAP_AUTO_BUF struct kap_buf out = { 0 }, lines = { 0 };
-    struct kap_rig *rig = script_rig(TWO "a|union(b)|log()");
-    kap_rig_collect(rig, "union4", &out);
+    struct kap_runner *rig = script_rig(TWO "a|union(b)|log()");
+    kap_runner_collect(rig, "union4", &out);
     script_write(rig, "a,g=1 v=1 10\nb,g=1 v=2 10\n");
     kap_buf_reset(&out);
     for (int i = 0; i < POINTS; i++)
@@ -66,8 +66,8 @@ TEST(a_union_holds_back_many_points_of_one_series)
     script_write(rig, lines.p);
     assert_int_equal(out.n, 0);
     script_write(rig, "b,g=2 v=4 10\n");
-    kap_rig_finish(rig);
-    kap_rig_free(rig);
+    kap_runner_finish(rig);
+    kap_runner_free(rig);
     size_t n = 0;
     for (const char *p = out.p; (p = strchr(p, '\n')); p++)
         n++;
@@ -120,56 +120,56 @@ TEST(an_outer_join_on_tags_goes_on_too)
                 "point f g=1,h=1 {g=1,h=1} {a.v=0,f.v=2} 50" S "\n");
 }
 
-static void write_batch(struct kap_rig *rig, const char *node, int64_t time_ns, const char *lines)
+static void write_batch(struct kap_runner *rig, const char *node, int64_t time_ns, const char *lines)
 {
     struct kap_error err;
-    if (*lines && kap_rig_write_batch(rig, node, "m", time_ns, "", lines, &err) != KAP_OK)
+    if (*lines && kap_runner_write_batch(rig, node, "m", time_ns, "", lines, &err) != KAP_OK)
         fail_msg("%s", err.msg);
-    kap_rig_progress(rig, node, time_ns + 1);
+    kap_runner_progress(rig, node, time_ns + 1);
 }
 
 /* Errors come, and end: the query then has no rows. */
 TEST(an_answer_without_rows_counts_for_a_join)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("var r = batch|query('SELECT v FROM d.r.r').period(1s).every(1s)\n"
-                                     "var e = batch|query('SELECT v FROM d.r.e').period(1s).every(1s)\n"
-                                     "r|join(e).as('r', 'e').fill(0.0)|log()");
-    kap_rig_collect(rig, "join4", &out);
+    struct kap_runner *rig = script_rig("var r = batch|query('SELECT v FROM d.r.r').period(1s).every(1s)\n"
+                                        "var e = batch|query('SELECT v FROM d.r.e').period(1s).every(1s)\n"
+                                        "r|join(e).as('r', 'e').fill(0.0)|log()");
+    kap_runner_collect(rig, "join4", &out);
     write_batch(rig, "query1", 10, "m v=5 1\n");
     write_batch(rig, "query2", 10, "m v=4 1\n");
     write_batch(rig, "query1", 20, "m v=6 2\n");
     write_batch(rig, "query2", 20, "");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_string_equal(out.p, "begin m nil 10\n  point m nil {} {e.v=4,r.v=5} 1\nend\n"
                                "begin m nil 20\n  point m nil {} {e.v=0,r.v=6} 2\nend\n");
 }
 
-static void write_query(struct kap_rig *rig, const char *node, int64_t batch_s, const char *lines)
+static void write_query(struct kap_runner *rig, const char *node, int64_t batch_s, const char *lines)
 {
     struct kap_error err;
     const int64_t second = INT64_C(1000000000);
-    if (kap_rig_write_batch(rig, node, "m", batch_s * second, "", lines, &err) != KAP_OK)
+    if (kap_runner_write_batch(rig, node, "m", batch_s * second, "", lines, &err) != KAP_OK)
         fail_msg("%s", err.msg);
-    kap_rig_progress(rig, node, (batch_s + 10) * second); /* the next query is due then */
+    kap_runner_progress(rig, node, (batch_s + 10) * second); /* the next query is due then */
 }
 
 /* Progress of batches does not apply to their points: the next query returns those since this one. */
 TEST(points_of_queries_are_as_old_as_the_period)
 {
     KAP_AUTO_BUF struct kap_buf joined = { 0 }, sums = { 0 };
-    struct kap_rig *rig = script_rig("var a = batch|query('SELECT v FROM d.r.a').period(10s).every(10s)|trickle()\n"
-                                     "var b = batch|query('SELECT v FROM d.r.b').period(10s).every(10s)|trickle()\n"
-                                     "a|sum('v')\na|join(b).as('x', 'y').fill(0.0)|log()");
-    kap_rig_collect(rig, "sum5", &sums);
-    kap_rig_collect(rig, "join7", &joined);
+    struct kap_runner *rig = script_rig("var a = batch|query('SELECT v FROM d.r.a').period(10s).every(10s)|trickle()\n"
+                                        "var b = batch|query('SELECT v FROM d.r.b').period(10s).every(10s)|trickle()\n"
+                                        "a|sum('v')\na|join(b).as('x', 'y').fill(0.0)|log()");
+    kap_runner_collect(rig, "sum5", &sums);
+    kap_runner_collect(rig, "join7", &joined);
     write_query(rig, "query1", 10, "m v=1 5" S "\n");
     write_query(rig, "query3", 10, "m v=2 5" S "\n");
     write_query(rig, "query1", 20, "m v=3 15" S "\nm v=3 15" S "\n");
     write_query(rig, "query3", 20, "m v=4 15" S "\n");
     write_query(rig, "query1", 30, "m v=5 21" S "\nm v=6 22" S "\n");
     write_query(rig, "query3", 30, "m v=8 22" S "\nm v=7 21" S "\n"); /* ORDER BY time DESC */
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_string_equal(joined.p, "point m nil {} {x.v=1,y.v=2} 5" S "\npoint m nil {} {x.v=3,y.v=4} 15" S
                                   "\npoint m nil {} {x.v=3,y.v=0} 15" S "\npoint m nil {} {x.v=5,y.v=7} 21" S
                                   "\npoint m nil {} {x.v=6,y.v=8} 22" S "\n");
@@ -183,11 +183,11 @@ static void assert_across(const char *call, const char *node, const char *expect
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     KAP_AUTO_FREE char *script = kap_asprintf(
         "batch|query('SELECT v FROM d.r.m').period(1s).every(1s)|%s.acrossBatches()|log()", call);
-    struct kap_rig *rig = script_rig(script);
-    kap_rig_collect(rig, node, &out);
+    struct kap_runner *rig = script_rig(script);
+    kap_runner_collect(rig, node, &out);
     write_batch(rig, "query1", 10000, "m v=1 1000\nm v=1 3000\n");
     write_batch(rig, "query1", 20000, "m v=1 3000\nm v=3 5000\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_string_equal(out.p, expected);
 }
 
@@ -228,12 +228,12 @@ TEST(rows_across_batches_may_begin_with_the_newest)
                                                     cases[i].second);
         KAP_AUTO_FREE char *script = kap_asprintf(
             "batch|query('SELECT v FROM d.r.m').period(1s).every(1s)|%s.acrossBatches()|log()", cases[i].call);
-        struct kap_rig *rig = script_rig(script);
+        struct kap_runner *rig = script_rig(script);
         write_batch(rig, "query1", 10000, "m v=1 1000\n");
-        kap_rig_collect(rig, cases[i].node, &out);
+        kap_runner_collect(rig, cases[i].node, &out);
         write_batch(rig, "query1", 20000, "m v=3 5000\nm v=2 3000\n");
         write_batch(rig, "query1", 30000, "m v=3 5000\nm v=2 3000\n");
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         assert_string_equal(out.p, expected);
     }
 }
@@ -249,7 +249,7 @@ TEST(an_inner_join_waits_for_the_other_side)
 static void assert_bounded(const char *script, const char *series, int groups, int rounds, int64_t most_bytes)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
-    struct kap_rig *rig = script_rig(script);
+    struct kap_runner *rig = script_rig(script);
     for (int round = 0; round < rounds; round++) {
         kap_buf_reset(&lines);
         for (int g = 0; g < groups; g++)
@@ -257,7 +257,7 @@ static void assert_bounded(const char *script, const char *series, int groups, i
         script_write(rig, lines.p);
         assert_in_range(script_bytes(rig), 1, most_bytes);
     }
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(what_waits_for_a_side_that_is_gone_is_bounded)
@@ -304,16 +304,16 @@ TEST(a_snapshot_has_how_far_time_has_come)
     static const char *const script = TWO "a|union(b).idle(5s)|log()";
     KAP_AUTO_BUF struct kap_buf out = { 0 }, saved = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = script_rig(script);
+    struct kap_runner *rig = script_rig(script);
     script_write(rig, "a v=1 0\na v=2 10" S "\n");
-    kap_rig_save(rig, &saved);
-    kap_rig_free(rig);
+    kap_runner_save(rig, &saved);
+    kap_runner_free(rig);
     rig = script_rig(script);
-    kap_rig_collect(rig, "union4", &out);
-    if (kap_rig_load(rig, kap_buf_str(&saved), &err) != KAP_OK)
+    kap_runner_collect(rig, "union4", &out);
+    if (kap_runner_load(rig, kap_buf_str(&saved), &err) != KAP_OK)
         fail_msg("%s", err.msg);
     script_write(rig, "b v=3 4" S "\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
     assert_string_equal(out.p, "point b g= {} {v=3} 4" S "\n");
 }
 
@@ -331,12 +331,12 @@ TEST(a_union_of_many_follows_time_and_the_order_of_its_parents)
     for (int i = 2; i < PARENTS; i++)
         kap_buf_addf(&script, ", p%d", i);
     kap_buf_adds(&script, ")|log()\n");
-    struct kap_rig *rig = script_rig(script.p);
+    struct kap_runner *rig = script_rig(script.p);
     int number = PARENTS;
     do
         snprintf(name, sizeof name, "union%d", number++);
-    while (!kap_rig_node(rig, name) && number < 4 * PARENTS);
-    kap_rig_collect(rig, name, &got);
+    while (!kap_runner_node(rig, name) && number < 4 * PARENTS);
+    kap_runner_collect(rig, name, &got);
     for (int t = 1; t <= TIMES; t++) {
         bool speaks[PARENTS];
         const int first = (int)kap_random_below(&r, PARENTS);
@@ -353,24 +353,25 @@ TEST(a_union_of_many_follows_time_and_the_order_of_its_parents)
         if (lines.n)
             script_write(rig, lines.p);
     }
-    kap_rig_finish(rig);
+    kap_runner_finish(rig);
     assert_string_equal(got.p, want.p);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 /* A barrier, or progress of all groups, at from() nodes. */
-static void pass_time(struct kap_rig *rig, int nfrom, int64_t time_ns, bool barrier)
+static void pass_time(struct kap_runner *rig, int nfrom, int64_t time_ns, bool barrier)
 {
-    struct kap_group *g = kap_groups_get(kap_rig_groups(rig), &(struct kap_dims){ 0 }, kap_sym_c("a"), kap_tags_empty);
+    struct kap_group *g = kap_groups_get(kap_runner_groups(rig), &(struct kap_dims){ 0 }, kap_sym_c("a"),
+                                         kap_tags_empty);
     for (int i = 1; i <= nfrom; i++) {
         char node[16];
         snprintf(node, sizeof node, "from%d", i);
         if (barrier)
-            kap_rig_barrier(rig, node, &(struct kap_barrier){ time_ns, g });
+            kap_runner_barrier(rig, node, &(struct kap_barrier){ time_ns, g });
         else
-            kap_rig_progress(rig, node, time_ns);
+            kap_runner_progress(rig, node, time_ns);
     }
-    kap_group_unref(kap_rig_groups(rig), g);
+    kap_group_unref(kap_runner_groups(rig), g);
 }
 
 /* At 12.2 s a point of 11.4 s is held back, as it may belong to the next one. It comes out at 11 s: no window is closed without it. */
@@ -391,14 +392,14 @@ TEST(time_does_not_overtake_what_a_tolerance_holds_back)
     for (size_t i = 0; i < 2 * KAP_COUNT(nodes); i++) {
         KAP_AUTO_BUF struct kap_buf out = { 0 };
         KAP_AUTO_FREE char *script = kap_asprintf("%s|window().period(1s).every(1s).align()|log()", nodes[i / 2].call);
-        struct kap_rig *rig = script_rig(script);
-        kap_rig_collect(rig, nodes[i / 2].window, &out);
+        struct kap_runner *rig = script_rig(script);
+        kap_runner_collect(rig, nodes[i / 2].window, &out);
         script_write(rig, "a,h=x v=1 10000000000\nb v=1 10000000000\na,h=x v=2 11400000000\n");
         pass_time(rig, nodes[i / 2].nfrom, 12200 * ms, i % 2);
         if (out.p && strstr(out.p, "12000000000"))
             fail_msg("%s: closed too early\n%s", script, out.p);
         pass_time(rig, nodes[i / 2].nfrom, 14000 * ms, i % 2);
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         const char *second = out.p ? strstr(out.p, "12000000000\n  point a nil {") : NULL;
         if (!second || !strstr(second, "x=2} 11000000000\n"))
             fail_msg("%s\n%s", script, out.p ? out.p : "");
@@ -415,13 +416,13 @@ TEST(dropped_sets_report_progress_for_the_new_name)
     };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = script_rig("var a = stream|from().database('x').groupByMeasurement()\n"
-                                     "var b = stream|from().database('y').groupByMeasurement()\n"
-                                     "a|join(b).as('x', 'y').streamName('u')|sum('x.v')|log()");
-    kap_rig_collect(rig, "sum5", &out);
+    struct kap_runner *rig = script_rig("var a = stream|from().database('x').groupByMeasurement()\n"
+                                        "var b = stream|from().database('y').groupByMeasurement()\n"
+                                        "a|join(b).as('x', 'y').streamName('u')|sum('x.v')|log()");
+    kap_runner_collect(rig, "sum5", &out);
     for (size_t i = 0; i < KAP_COUNT(lines); i++)
-        assert_int_equal(kap_rig_write(rig, lines[i].db, "rp", lines[i].line, &err), KAP_OK);
-    kap_rig_free(rig);
+        assert_int_equal(kap_runner_write(rig, lines[i].db, "rp", lines[i].line, &err), KAP_OK);
+    kap_runner_free(rig);
     assert_non_null(out.p);
     assert_string_equal(out.p, "point u u {} {sum=1} 1\n");
 }

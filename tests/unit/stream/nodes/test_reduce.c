@@ -85,10 +85,10 @@ TEST(text_in_a_field_of_numbers_is_left_out)
 {
     assert_reduced("sum('v')", "m w=1 1\nm v=1i 2\nm v=2.5 3\nm v=\"s\" 4\nm v=4i 5\n", 5,
                    "point m nil {} {sum=7.5} 5\n");
-    struct kap_rig *rig = script_rig("stream|from()|window().periodCount(5).everyCount(5)|sum('v')");
+    struct kap_runner *rig = script_rig("stream|from()|window().periodCount(5).everyCount(5)|sum('v')");
     script_write(rig, "m w=1 1\nm v=1i 2\nm v=2.5 3\nm v=\"s\" 4\nm v=4i 5\n");
     assert_int_equal(script_errors(rig, "sum3"), 2);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(ties_take_the_earliest)
@@ -150,7 +150,7 @@ TEST(medians_and_percentiles_agree_with_sorting)
 
 TEST(bad_arguments_are_refused)
 {
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     struct kap_error err;
     static const char *const bad[] = { "mean()",           "mean(5)",
                                        "mean('a', 'b')",   "percentile('v', 5)",
@@ -159,7 +159,7 @@ TEST(bad_arguments_are_refused)
     for (size_t i = 0; i < KAP_COUNT(bad); i++) {
         KAP_AUTO_FREE char *script = kap_asprintf("stream|from()|%s", bad[i]);
         if (script_open(script, 0, &rig, &err) == KAP_OK) {
-            kap_rig_free(rig);
+            kap_runner_free(rig);
             fail_msg("%s was accepted", bad[i]);
         }
     }
@@ -174,7 +174,7 @@ TEST(a_forecast_is_progress_and_fails_its_task_if_it_is_too_much_work)
             "stream|from()|window().periodCount(%d).everyCount(%d)|holtWinters('v', 1, %d, 1s)", points, points,
             seasons[i]);
         KAP_AUTO_BUF struct kap_buf lines = { 0 };
-        struct kap_rig *rig;
+        struct kap_runner *rig;
         struct kap_error err = { 0 };
         for (int t = 1; t <= points; t++)
             kap_buf_addf(&lines, "m v=%d %d000000000\n", 1 + t % 7, t);
@@ -182,9 +182,9 @@ TEST(a_forecast_is_progress_and_fails_its_task_if_it_is_too_much_work)
         const uint64_t before = kap_activity.progress;
         script_write(rig, lines.p);
         assert_true(kap_activity.progress - before > 100);
-        assert_int_equal(kap_rig_failed(rig, &err), i == 1);
+        assert_int_equal(kap_runner_failed(rig, &err), i == 1);
         assert_int_equal(strstr(err.msg, "too much work") != NULL, i == 1);
-        kap_rig_free(rig);
+        kap_runner_free(rig);
     }
 }
 

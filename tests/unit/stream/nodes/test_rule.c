@@ -1,11 +1,11 @@
 /* The node `rule`, and alert().fromLabels() below it. */
 #include "base/duration.h"
 #include "script.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 #include <ctype.h>
 
-static struct kap_rig *open_rule(int edit, const char *options)
+static struct kap_runner *open_rule(int edit, const char *options)
 {
     KAP_AUTO_FREE char *script = kap_asprintf(
         "batch|queryProm('up > %d')|rule('R')%s.annotation('summary', '{{ $value }}')|alert().fromLabels()", edit,
@@ -15,16 +15,16 @@ static struct kap_rig *open_rule(int edit, const char *options)
 
 /* A digit: the value of the series. '.': it is missing. '?': it is missing after an outage. '!': the response has it twice.
  * ' ': the query has failed. */
-static void answer_tick(struct kap_rig *rig, char response, int64_t time_ns)
+static void answer_tick(struct kap_runner *rig, char response, int64_t time_ns)
 {
     KAP_AUTO_FREE char *line = kap_asprintf("up,job=a value=%d %lld", response - '0', (long long)time_ns);
     struct kap_error err;
     for (int left = response == '!' ? 2 : isdigit(response) != 0; left > 0; left--)
-        OK(kap_rig_write_batch(rig, "queryProm1", "up", time_ns, "job", line, &err), &err);
+        OK(kap_runner_write_batch(rig, "queryProm1", "up", time_ns, "job", line, &err), &err);
     if (response == '?')
-        kap_rig_shard(rig)->doubt_until_ns = time_ns + KAP_MINUTE;
+        kap_runner_instance(rig)->doubt_until_ns = time_ns + KAP_MINUTE;
     if (response != ' ')
-        kap_rig_answered(rig, "queryProm1", time_ns);
+        kap_runner_answered(rig, "queryProm1", time_ns);
 }
 
 /* One tick a minute. Events: 'F' fires or has new annotations, 'E' ends. In a second run the expression is edited before each tick. */
@@ -32,23 +32,23 @@ static void assert_events(const char *options, const char *responses, const char
 {
     for (int edits = 0; edits < 2; edits++) {
         KAP_AUTO_BUF struct kap_buf events = { 0 }, out = { 0 }, state = { 0 };
-        struct kap_rig *rig = open_rule(0, options);
+        struct kap_runner *rig = open_rule(0, options);
         struct kap_error err;
-        kap_rig_collect(rig, "alert3", &out);
+        kap_runner_collect(rig, "alert3", &out);
         for (int i = 0; responses[i]; i++) {
             kap_buf_reset(&state);
-            kap_rig_save(rig, &state);
+            kap_runner_save(rig, &state);
             if (edits && state.n) {
-                kap_rig_free(rig);
+                kap_runner_free(rig);
                 rig = open_rule(i, options);
-                OK(kap_shard_load(kap_rig_shard(rig), kap_buf_str(&state), true, &err), &err);
-                kap_rig_collect(rig, "alert3", &out);
+                OK(kap_instance_load(kap_runner_instance(rig), kap_buf_str(&state), true, &err), &err);
+                kap_runner_collect(rig, "alert3", &out);
             }
             kap_buf_reset(&out);
             answer_tick(rig, responses[i], (i + 1) * KAP_MINUTE);
             kap_buf_adds(&events, out.n == 0 ? "-" : strstr(out.p, "_firing=true") ? "F" : "E");
         }
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         assert_string_equal(events.p, expected);
     }
 }
@@ -84,24 +84,24 @@ TEST(only_new_annotations_cause_an_event_and_at_most_every_five_minutes)
 TEST(only_a_change_of_state_asks_for_a_checkpoint)
 {
     static const char responses[] = ".12345..", expected[] = "-C-C--C-";
-    struct kap_rig *rig = open_rule(0, ".for(2m)");
+    struct kap_runner *rig = open_rule(0, ".for(2m)");
     for (int i = 0; responses[i]; i++) {
-        kap_rig_shard(rig)->wants_checkpoint = false;
+        kap_runner_instance(rig)->wants_checkpoint = false;
         answer_tick(rig, responses[i], (i + 1) * KAP_MINUTE);
-        assert_int_equal(kap_rig_shard(rig)->wants_checkpoint, expected[i] == 'C');
+        assert_int_equal(kap_runner_instance(rig)->wants_checkpoint, expected[i] == 'C');
     }
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(labels_of_the_rule_replace_and_remove_those_of_the_series)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = open_rule(
+    struct kap_runner *rig = open_rule(
         0, ".label('job', '').label('alertname', 'x').label('was', '{{ $labels.__name__ }}:{{ $labels.job }}')");
-    kap_rig_collect(rig, "rule2", &out);
+    kap_runner_collect(rig, "rule2", &out);
     answer_tick(rig, '1', 5);
     assert_string_equal(out.p, "point R was=up:a {was=up:a} {_firing=true,_updated=5i,_value=1,summary=\"1\"} 5\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(misplaced_nodes_are_refused)

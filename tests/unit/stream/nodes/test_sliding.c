@@ -2,7 +2,7 @@
  * points on one by one. Both must say the same, to the last bit: values, times, fields and tags. */
 #include "soak.h"
 #include "stream/nodes/script.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/instance.h"
 
 static const char *const functions[] = {
     "count('v')",
@@ -42,22 +42,22 @@ static const char *const shapes[] = {
     "|eval(lambda: int(\"v\")).as('v').keep('v', 's')",
 };
 
-static struct kap_rig *rig_of(size_t window, size_t shape, bool watched, struct kap_buf *watch, struct kap_buf *out)
+static struct kap_runner *rig_of(size_t window, size_t shape, bool watched, struct kap_buf *watch, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf script = { 0 };
     kap_buf_addf(&script, "var w = stream|from().measurement('m').groupBy('g')%s|window().%s\n", shapes[shape],
                  windows[window]);
     for (size_t i = 0; i < FUNCTIONS; i++)
         kap_buf_addf(&script, "w|%s|log()\n", functions[i]); /* which reads all that is chosen */
-    struct kap_rig *rig = script_rig(script.p);
+    struct kap_runner *rig = script_rig(script.p);
     const int first = shape ? 4 : 3;
     for (size_t i = 0; i < FUNCTIONS; i++) {
         char name[64];
         snprintf(name, sizeof name, "%.*s%d", (int)strcspn(functions[i], "("), functions[i], first + 2 * (int)i);
-        kap_rig_collect(rig, name, &out[i]);
+        kap_runner_collect(rig, name, &out[i]);
     }
     if (watched)
-        kap_rig_collect(rig, shape ? "window3" : "window2", watch);
+        kap_runner_collect(rig, shape ? "window3" : "window2", watch);
     return rig;
 }
 
@@ -76,8 +76,8 @@ static void compare(size_t window, size_t shape, uint64_t seed)
     struct kap_random r;
     struct kap_buf want[FUNCTIONS] = { 0 }, got[FUNCTIONS] = { 0 };
     KAP_AUTO_BUF struct kap_buf b = { 0 }, watch = { 0 };
-    struct kap_rig *by_points = rig_of(window, shape, true, &watch, want),
-                   *by_columns = rig_of(window, shape, false, NULL, got);
+    struct kap_runner *by_points = rig_of(window, shape, true, &watch, want),
+                      *by_columns = rig_of(window, shape, false, NULL, got);
     int64_t t_ns = 1000000;
     kap_random_seed(&r, seed);
     for (int i = 0; i < POINTS; i++) {
@@ -102,8 +102,8 @@ static void compare(size_t window, size_t shape, uint64_t seed)
         kap_buf_done(&got[i]);
     }
     assert_true(emitted > FUNCTIONS / 2);
-    kap_rig_free(by_points);
-    kap_rig_free(by_columns);
+    kap_runner_free(by_points);
+    kap_runner_free(by_columns);
 }
 
 TEST(columns_say_what_points_say)
@@ -133,8 +133,8 @@ static void run_selector(const char *window, const char *selector, bool keeps_al
     kap_buf_addf(&script, "var w = stream|from()|window().%s\nw|%s|log()\n%s", window, selector,
                  keeps_all ? "w|count('n')" : "");
     kap_buf_addf(&name, "%.*s3", (int)strcspn(selector, "("), selector);
-    struct kap_rig *rig = script_rig(script.p);
-    kap_rig_collect(rig, name.p, out);
+    struct kap_runner *rig = script_rig(script.p);
+    kap_runner_collect(rig, name.p, out);
     for (int i = 0; i < POINTS; i++) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         add_wide_line(&r, i, &b);
@@ -142,13 +142,13 @@ static void run_selector(const char *window, const char *selector, bool keeps_al
         if (keeps_all || i % 199)
             continue;
         kap_buf_reset(&b);
-        kap_rig_save(rig, &b);
-        kap_rig_free(rig);
+        kap_runner_save(rig, &b);
+        kap_runner_free(rig);
         rig = script_rig(script.p);
-        assert_int_equal(kap_rig_load(rig, kap_buf_str(&b), NULL), KAP_OK);
-        kap_rig_collect(rig, name.p, out);
+        assert_int_equal(kap_runner_load(rig, kap_buf_str(&b), NULL), KAP_OK);
+        kap_runner_collect(rig, name.p, out);
     }
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(a_selected_point_has_all_its_fields)
@@ -167,17 +167,17 @@ TEST(a_selected_point_has_all_its_fields)
 TEST(a_window_saves_other_fields_only_of_points_that_can_be_selected)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    struct kap_rig *rig = script_rig("stream|from()|window().period(1h).every(1m)|max('v')|log()");
+    struct kap_runner *rig = script_rig("stream|from()|window().period(1h).every(1m)|max('v')|log()");
     for (int i = 0; i < POINTS; i++)
         kap_buf_addf(&b, "m v=%d,a=1,b=2,c=3,d=4,e=5,f=6 %d\n", i * 7919 % 1009, i);
     script_write(rig, b.p);
     kap_buf_reset(&b);
-    kap_rig_save(rig, &b);
+    kap_runner_save(rig, &b);
     assert_in_range(b.n, 8 * POINTS, 16 * POINTS);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
-static struct kap_rig *open_function(const char *function)
+static struct kap_runner *open_function(const char *function)
 {
     KAP_AUTO_BUF struct kap_buf script = { 0 };
     kap_buf_addf(&script, "stream|from()|window().period(1h).every(1m)|%s|log()", function);
@@ -198,13 +198,13 @@ TEST(an_edit_keeps_a_window_only_if_it_has_the_fields)
     };
     for (size_t i = 0; i < KAP_COUNT(edits); i++) {
         KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
-        struct kap_rig *before = open_function(edits[i].before), *after = open_function(edits[i].after);
+        struct kap_runner *before = open_function(edits[i].before), *after = open_function(edits[i].after);
         script_write(before, "m a=1,b=2,c=3,d=4 1\nm a=2,b=1,c=3,d=4 2\n");
-        kap_rig_save(before, &snapshot);
-        assert_int_equal(kap_shard_load(kap_rig_shard(after), kap_buf_str(&snapshot), true, NULL), KAP_OK);
-        assert_int_equal(kap_shard_node(kap_rig_shard(after), "window2")->norder, edits[i].is_kept);
-        kap_rig_free(before);
-        kap_rig_free(after);
+        kap_runner_save(before, &snapshot);
+        assert_int_equal(kap_instance_load(kap_runner_instance(after), kap_buf_str(&snapshot), true, NULL), KAP_OK);
+        assert_int_equal(kap_instance_node(kap_runner_instance(after), "window2")->norder, edits[i].is_kept);
+        kap_runner_free(before);
+        kap_runner_free(after);
     }
 }
 

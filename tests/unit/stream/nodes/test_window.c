@@ -56,31 +56,33 @@ TEST(every_zero_emits_each_point_with_it)
 TEST(a_barrier_closes_a_window_by_time)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from()|window().period(10u).every(10u)|sum('v')");
-    kap_rig_collect(rig, "sum3", &out);
+    struct kap_runner *rig = script_rig("stream|from()|window().period(10u).every(10u)|sum('v')");
+    kap_runner_collect(rig, "sum3", &out);
     script_write(rig, "m v=1 1000\nm v=2 2000\n");
-    struct kap_group *g = kap_groups_get(kap_rig_groups(rig), &(struct kap_dims){ 0 }, kap_sym_c("m"), kap_tags_empty);
-    kap_rig_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 10999, .group = g });
+    struct kap_group *g = kap_groups_get(kap_runner_groups(rig), &(struct kap_dims){ 0 }, kap_sym_c("m"),
+                                         kap_tags_empty);
+    kap_runner_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 10999, .group = g });
     assert_int_equal(out.n, 0);
-    kap_rig_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 11000, .group = g });
+    kap_runner_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 11000, .group = g });
     assert_string_equal(out.p, "point m nil {} {sum=3} 11000\n");
-    kap_group_unref(kap_rig_groups(rig), g);
-    kap_rig_free(rig);
+    kap_group_unref(kap_runner_groups(rig), g);
+    kap_runner_free(rig);
 }
 
 TEST(a_window_that_a_barrier_begins_is_named_by_its_points)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = script_rig("stream|from()|window().period(10u).every(10u)" READ);
-    kap_rig_collect(rig, "window2", &out);
-    struct kap_group *g = kap_groups_get(kap_rig_groups(rig), &(struct kap_dims){ 0 }, kap_sym_c("m"), kap_tags_empty);
-    kap_rig_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 1000, .group = g });
-    kap_rig_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 11000, .group = g });
+    struct kap_runner *rig = script_rig("stream|from()|window().period(10u).every(10u)" READ);
+    kap_runner_collect(rig, "window2", &out);
+    struct kap_group *g = kap_groups_get(kap_runner_groups(rig), &(struct kap_dims){ 0 }, kap_sym_c("m"),
+                                         kap_tags_empty);
+    kap_runner_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 1000, .group = g });
+    kap_runner_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 11000, .group = g });
     script_write(rig, "m v=1 12000\n");
-    kap_rig_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 21000, .group = g });
+    kap_runner_barrier(rig, "window2", &(struct kap_barrier){ .time_ns = 21000, .group = g });
     assert_string_equal(out.p, "begin barrier nil 11000\nend\nbegin m nil 21000\n  point m nil {} {v=1} 12000\nend\n");
-    kap_group_unref(kap_rig_groups(rig), g);
-    kap_rig_free(rig);
+    kap_group_unref(kap_runner_groups(rig), g);
+    kap_runner_free(rig);
 }
 
 TEST(only_columns_that_are_read_are_kept)
@@ -106,7 +108,7 @@ TEST(only_columns_that_are_read_are_kept)
 TEST(a_resident_point_costs_at_most_28_bytes)
 {
     enum { GROUPS = 200, POINTS = 180 };
-    struct kap_rig *rig = script_rig("stream|from().groupBy('g')|window().period(1h).every(1h)|mean('v')");
+    struct kap_runner *rig = script_rig("stream|from().groupBy('g')|window().period(1h).every(1h)|mean('v')");
     const int64_t empty = script_bytes(rig);
     for (int i = 0; i < POINTS; i++) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -117,12 +119,12 @@ TEST(a_resident_point_costs_at_most_28_bytes)
     const double each = (double)(script_bytes(rig) - empty) / (GROUPS * POINTS);
     if (each > 28)
         fail_msg("%.1f bytes per point", each);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(a_group_that_goes_gives_its_memory_back)
 {
-    struct kap_rig *rig = script_rig("stream|from().groupBy('g')|window().period(1h).every(1h)" READ);
+    struct kap_runner *rig = script_rig("stream|from().groupBy('g')|window().period(1h).every(1h)" READ);
     const int64_t empty = script_bytes(rig);
     for (int round = 0; round < 50; round++) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -132,15 +134,15 @@ TEST(a_group_that_goes_gives_its_memory_back)
         const struct kap_sym *name = kap_sym_c("g");
         KAP_AUTO_FREE char *value = kap_asprintf("%d", round);
         const struct kap_tags *tags = kap_tags_new(&(struct kap_tag){ name, kap_str(value) }, 1);
-        struct kap_group *g = kap_groups_get(kap_rig_groups(rig), &(struct kap_dims){ .n = 1, .names = &name },
+        struct kap_group *g = kap_groups_get(kap_runner_groups(rig), &(struct kap_dims){ .n = 1, .names = &name },
                                              kap_sym_c("m"), tags);
         assert_true(script_bytes(rig) > empty);
-        kap_rig_delete_group(rig, "window2", g);
+        kap_runner_delete_group(rig, "window2", g);
         assert_int_equal(script_bytes(rig), empty);
-        kap_group_unref(kap_rig_groups(rig), g);
+        kap_group_unref(kap_runner_groups(rig), g);
         kap_tags_unref(tags);
     }
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(bad_properties_are_refused)
@@ -159,21 +161,21 @@ TEST(points_come_out_as_they_went_in)
     struct kap_random r;
     kap_random_seed(&r, 42);
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, expected = { 0 }, out = { 0 };
-    struct kap_rig *plain = script_rig("stream|from()" READ);
-    struct kap_rig *window = script_rig("stream|from()|window().periodCount(500).everyCount(500)|trickle()" READ);
+    struct kap_runner *plain = script_rig("stream|from()" READ);
+    struct kap_runner *window = script_rig("stream|from()|window().periodCount(500).everyCount(500)|trickle()" READ);
     static const char *const fields[] = { "f=1.5", "f=2i", "f=\"text\"", "f=t", "f=-0.25", "f=\"\"" };
     for (int i = 0; i < 500; i++) {
         const char *field = fields[kap_random_below(&r, KAP_COUNT(fields))];
         kap_buf_addf(&lines, "m%s %s%s %d\n", kap_random_below(&r, 8) ? ",h=x" : ",h=y,d=z", field,
                      kap_random_below(&r, 3) ? ",g=7i" : "", i);
     }
-    kap_rig_collect(plain, "from1", &expected);
-    kap_rig_collect(window, "trickle3", &out);
+    kap_runner_collect(plain, "from1", &expected);
+    kap_runner_collect(window, "trickle3", &out);
     script_write(plain, lines.p);
     script_write(window, lines.p);
     assert_string_equal(out.p, expected.p);
-    kap_rig_free(plain);
-    kap_rig_free(window);
+    kap_runner_free(plain);
+    kap_runner_free(window);
 }
 
 int main(void)

@@ -59,20 +59,20 @@ static struct kap_graph *graph(void)
     return g;
 }
 
-static struct kap_rig *rig_at(struct kap_graph *g, struct kap_buf *out, int64_t now_ns)
+static struct kap_runner *rig_at(struct kap_graph *g, struct kap_buf *out, int64_t now_ns)
 {
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     struct kap_error err;
     kap_log_set_level(KAP_LOG_OFF);
-    if (kap_rig_new(g, &(struct kap_rig_options){ .now_ns = now_ns }, &rig, &err) != KAP_OK)
+    if (kap_runner_new(g, &(struct kap_runner_options){ .now_ns = now_ns }, &rig, &err) != KAP_OK)
         fail_msg("%s", err.msg);
     assert_true(g->n <= NODES_MAX);
     for (size_t i = 0; i < g->n; i++)
-        kap_rig_collect(rig, g->nodes[i]->name, &out[i]);
+        kap_runner_collect(rig, g->nodes[i]->name, &out[i]);
     return rig;
 }
 
-static struct kap_rig *rig_of(struct kap_graph *g, struct kap_buf *out)
+static struct kap_runner *rig_of(struct kap_graph *g, struct kap_buf *out)
 {
     return rig_at(g, out, 1000);
 }
@@ -127,7 +127,7 @@ TEST(a_run_that_is_cut_equals_one_that_is_not)
         struct kap_random r;
         struct kap_buf whole_out[NODES_MAX] = { 0 }, cut_out[NODES_MAX] = { 0 };
         KAP_AUTO_BUF struct kap_buf b = { 0 };
-        struct kap_rig *whole = rig_of(g, whole_out), *cut = rig_of(g, cut_out);
+        struct kap_runner *whole = rig_of(g, whole_out), *cut = rig_of(g, cut_out);
         struct kap_error err;
         int64_t t_ns = 10000;
         kap_random_seed(&r, seed);
@@ -135,20 +135,20 @@ TEST(a_run_that_is_cut_equals_one_that_is_not)
             line(&r, 3, &b, &t_ns);
             script_write(whole, b.p);
             script_write(cut, b.p);
-            const int64_t now_ns = kap_rig_now(whole) + (int64_t)kap_random_below(&r, 3000);
-            kap_rig_advance(whole, now_ns);
-            kap_rig_advance(cut, now_ns);
+            const int64_t now_ns = kap_runner_now(whole) + (int64_t)kap_random_below(&r, 3000);
+            kap_runner_advance(whole, now_ns);
+            kap_runner_advance(cut, now_ns);
             if (kap_random_below(&r, 25))
                 continue;
             KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
-            kap_rig_save(cut, &snapshot);
-            kap_rig_free(cut);
+            kap_runner_save(cut, &snapshot);
+            kap_runner_free(cut);
             cut = rig_at(g, cut_out, now_ns);
-            if (kap_rig_load(cut, kap_buf_str(&snapshot), &err) != KAP_OK)
+            if (kap_runner_load(cut, kap_buf_str(&snapshot), &err) != KAP_OK)
                 fail_msg("seed %d: %s", (int)seed, err.msg);
         }
-        kap_rig_finish(whole);
-        kap_rig_finish(cut);
+        kap_runner_finish(whole);
+        kap_runner_finish(cut);
         size_t emitted = 0;
         for (size_t i = 0; i < g->n; i++) {
             if (strncmp(g->nodes[i]->name, "union", 5) == 0 ||
@@ -168,8 +168,8 @@ TEST(a_run_that_is_cut_equals_one_that_is_not)
             kap_buf_done(&cut_out[i]);
         }
         assert_true(emitted > g->n / 2);
-        kap_rig_free(whole);
-        kap_rig_free(cut);
+        kap_runner_free(whole);
+        kap_runner_free(cut);
     }
     kap_graph_unref(g);
 }
@@ -178,11 +178,11 @@ TEST(a_run_that_is_cut_equals_one_that_is_not)
 static void resaved(struct kap_graph *g, struct kap_buf *out, const struct kap_buf *snapshot, struct kap_buf *ret)
 {
     struct kap_error err;
-    struct kap_rig *rig = rig_of(g, out);
-    if (kap_rig_load(rig, kap_buf_str(snapshot), &err) != KAP_OK)
+    struct kap_runner *rig = rig_of(g, out);
+    if (kap_runner_load(rig, kap_buf_str(snapshot), &err) != KAP_OK)
         fail_msg("%s", err.msg);
-    kap_rig_save(rig, ret);
-    kap_rig_free(rig);
+    kap_runner_save(rig, ret);
+    kap_runner_free(rig);
 }
 
 /* A snapshot that is taken in parts, while points continue to arrive, is the state at its beginning. */
@@ -193,7 +193,7 @@ TEST(parts_make_the_state_of_the_beginning)
         struct kap_random r;
         struct kap_buf out[NODES_MAX] = { 0 };
         KAP_AUTO_BUF struct kap_buf b = { 0 }, at_once = { 0 }, parts = { 0 }, want = { 0 }, got = { 0 };
-        struct kap_rig *rig = rig_of(g, out);
+        struct kap_runner *rig = rig_of(g, out);
         int64_t t_ns = 10000;
         int lines = 0;
         kap_random_seed(&r, seed);
@@ -201,20 +201,20 @@ TEST(parts_make_the_state_of_the_beginning)
             line(&r, 20, &b, &t_ns);
             script_write(rig, b.p);
         }
-        kap_rig_save(rig, &at_once);
-        kap_rig_save_begin(rig);
+        kap_runner_save(rig, &at_once);
+        kap_runner_save_begin(rig);
         do {
             for (uint64_t n = kap_random_below(&r, 3); n; n--, lines++) {
                 line(&r, 20, &b, &t_ns);
                 script_write(rig, b.p);
             }
-        } while (!kap_rig_save_part(rig, &parts));
+        } while (!kap_runner_save_part(rig, &parts));
         assert_true(lines > 10);
         resaved(g, out, &at_once, &want);
         resaved(g, out, &parts, &got);
         assert_int_equal(got.n, want.n);
         assert_memory_equal(got.p, want.p, want.n);
-        kap_rig_free(rig);
+        kap_runner_free(rig);
         for (size_t i = 0; i < g->n; i++)
             kap_buf_done(&out[i]);
     }
@@ -226,7 +226,7 @@ TEST(damage_is_an_error)
 {
     struct kap_graph *g = graph();
     struct kap_buf out[NODES_MAX] = { 0 };
-    struct kap_rig *rig = rig_of(g, out);
+    struct kap_runner *rig = rig_of(g, out);
     struct kap_random r;
     KAP_AUTO_BUF struct kap_buf b = { 0 }, snapshot = { 0 };
     struct kap_error err;
@@ -236,8 +236,8 @@ TEST(damage_is_an_error)
         line(&r, 3, &b, &t_ns);
         script_write(rig, b.p);
     }
-    kap_rig_save(rig, &snapshot);
-    kap_rig_free(rig);
+    kap_runner_save(rig, &snapshot);
+    kap_runner_free(rig);
     for (int i = 0; i < 300; i++) {
         KAP_AUTO_FREE char *copy = kap_strndup(snapshot.p, snapshot.n);
         size_t n = snapshot.n;
@@ -246,8 +246,8 @@ TEST(damage_is_an_error)
         else
             copy[kap_random_below(&r, n)] ^= (char)(1 << kap_random_below(&r, 8));
         rig = rig_of(g, out);
-        (void)kap_rig_load(rig, kap_strn(copy, n), &err);
-        kap_rig_free(rig);
+        (void)kap_runner_load(rig, kap_strn(copy, n), &err);
+        kap_runner_free(rig);
     }
     for (size_t i = 0; i < g->n; i++)
         kap_buf_done(&out[i]);

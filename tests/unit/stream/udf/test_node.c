@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/engine/engine.h"
-#include "stream/runtime/rig.h"
-#include "stream/runtime/run.h"
+#include "stream/runtime/offline_runner.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/stats.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
@@ -232,48 +232,48 @@ static enum kap_status graph_of(const struct fixture *f, const char *script, str
     return st;
 }
 
-static struct kap_rig *rig_of(const struct fixture *f, const char *script)
+static struct kap_runner *rig_of(const struct fixture *f, const char *script)
 {
     struct kap_graph *g;
-    struct kap_rig *rig;
+    struct kap_runner *rig;
     struct kap_error err;
     OK(graph_of(f, script, &g, NULL, &err), &err);
-    OK(kap_rig_new(g, &(struct kap_rig_options){ 0 }, &rig, &err), &err);
+    OK(kap_runner_new(g, &(struct kap_runner_options){ 0 }, &rig, &err), &err);
     kap_graph_unref(g);
     return rig;
 }
 
-static void write_lines(struct kap_rig *rig, const char *lines)
+static void write_lines(struct kap_runner *rig, const char *lines)
 {
     struct kap_error err;
-    OK(kap_rig_write(rig, "db", "rp", lines, &err), &err);
+    OK(kap_runner_write(rig, "db", "rp", lines, &err), &err);
 }
 
 TEST(what_comes_of_a_point_comes_before_the_next_one)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = rig_of(*cmocka_state, "stream|from().groupBy('host')@count().as('n')");
-    kap_rig_collect(rig, "count2", &out);
+    struct kap_runner *rig = rig_of(*cmocka_state, "stream|from().groupBy('host')@count().as('n')");
+    kap_runner_collect(rig, "count2", &out);
     write_lines(rig, "cpu,host=a v=1.5,s=\"x\",b=true 1\n");
     assert_string_equal(out.p, "point cpu host=a {host=a} {b=true,n=1i,s=\"x\",v=1.5} 1\n");
     kap_buf_reset(&out);
     write_lines(rig, "cpu,host=b v=0 2\ncpu,host=a v=3 3\n");
     assert_string_equal(out.p, "point cpu host=b {host=b} {n=2i,v=0} 2\npoint cpu host=a {host=a} {n=3i,v=3} 3\n");
-    kap_rig_finish(rig);
-    assert_false(kap_rig_failed(rig, NULL));
-    kap_rig_free(rig);
+    kap_runner_finish(rig);
+    assert_false(kap_runner_failed(rig, NULL));
+    kap_runner_free(rig);
 }
 
 TEST(batches_come_back_whole)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    struct kap_rig *rig = rig_of(*cmocka_state, "stream|from().groupBy('host')|window().periodCount(2).everyCount(2)"
-                                                "@batch().as('n')");
-    kap_rig_collect(rig, "batch3", &out);
+    struct kap_runner *rig = rig_of(*cmocka_state, "stream|from().groupBy('host')|window().periodCount(2).everyCount(2)"
+                                                   "@batch().as('n')");
+    kap_runner_collect(rig, "batch3", &out);
     write_lines(rig, "cpu,host=a v=1 1\ncpu,host=a v=2 2\n");
     assert_string_equal(out.p, "begin cpu host=a 2\n  point cpu host=a {host=a} {n=1i,v=1} 1\n"
                                "  point cpu host=a {host=a} {n=2i,v=2} 2\nend\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(options_are_checked_when_the_script_is_defined)
@@ -308,12 +308,12 @@ TEST(options_are_checked_when_the_script_is_defined)
 
 static void assert_fails(void **state, const char *script, const char *message)
 {
-    struct kap_rig *rig = rig_of(*state, script);
+    struct kap_runner *rig = rig_of(*state, script);
     struct kap_error err;
     write_lines(rig, "cpu v=1 1\n");
-    assert_true(kap_rig_failed(rig, &err));
+    assert_true(kap_runner_failed(rig, &err));
     assert_string_equal(err.msg, message);
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(a_udf_that_fails_ends_its_task_with_the_reason)
@@ -330,21 +330,21 @@ TEST(its_state_goes_on_in_a_new_process)
     static const char script[] = "stream|from()@count()";
     KAP_AUTO_BUF struct kap_buf out = { 0 }, saved = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = rig_of(*cmocka_state, script);
+    struct kap_runner *rig = rig_of(*cmocka_state, script);
     write_lines(rig, "cpu v=1 1\ncpu v=1 2\n");
-    kap_rig_save(rig, &saved);
-    kap_rig_collect(rig, "count2", &out);
+    kap_runner_save(rig, &saved);
+    kap_runner_collect(rig, "count2", &out);
     write_lines(rig, "cpu v=1 3\n"); /* it continues after the snapshot */
     assert_string_equal(out.p, "point cpu nil {} {seen=3i,v=1} 3\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 
     kap_buf_reset(&out);
     rig = rig_of(*cmocka_state, script);
-    OK(kap_rig_load(rig, kap_buf_str(&saved), &err), &err);
-    kap_rig_collect(rig, "count2", &out);
+    OK(kap_runner_load(rig, kap_buf_str(&saved), &err), &err);
+    kap_runner_collect(rig, "count2", &out);
     write_lines(rig, "cpu v=1 3\n");
     assert_string_equal(out.p, "point cpu nil {} {seen=3i,v=1} 3\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 TEST(one_that_does_not_take_its_state_back_begins_anew)
@@ -352,16 +352,16 @@ TEST(one_that_does_not_take_its_state_back_begins_anew)
     static const char script[] = "stream|from()@forgetful()";
     KAP_AUTO_BUF struct kap_buf out = { 0 }, saved = { 0 };
     struct kap_error err;
-    struct kap_rig *rig = rig_of(*cmocka_state, script);
+    struct kap_runner *rig = rig_of(*cmocka_state, script);
     write_lines(rig, "cpu v=1 1\n");
-    kap_rig_save(rig, &saved);
-    kap_rig_free(rig);
+    kap_runner_save(rig, &saved);
+    kap_runner_free(rig);
     rig = rig_of(*cmocka_state, script);
-    OK(kap_rig_load(rig, kap_buf_str(&saved), &err), &err);
-    kap_rig_collect(rig, "forgetful2", &out);
+    OK(kap_runner_load(rig, kap_buf_str(&saved), &err), &err);
+    kap_runner_collect(rig, "forgetful2", &out);
     write_lines(rig, "cpu v=1 2\n");
     assert_string_equal(out.p, "point cpu nil {} {seen=1i,v=1} 2\n");
-    kap_rig_free(rig);
+    kap_runner_free(rig);
 }
 
 /* One more point; `want` have come out of the UDF then. */
@@ -383,9 +383,9 @@ static void pass_point(struct kap_engine *e, int64_t want)
 }
 
 /* The worker is busy until the UDF has answered and ended: it finds both at once. */
-static void ask_for_snapshot(struct kap_shard *s, void *ctx)
+static void ask_for_snapshot(struct kap_instance *s, void *ctx)
 {
-    assert_false(kap_shard_save_ready(s));
+    assert_false(kap_instance_save_ready(s));
     usleep(300000);
 }
 

@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "stream/engine/engine.h"
-#include "stream/runtime/rig.h"
+#include "stream/runtime/offline_runner.h"
 #include "net/influxdb/influxdb.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/task.h"

@@ -1,0 +1,334 @@
+#include "level_changes.h"
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/json_member.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <time.h>
+
+enum { PAGE = 1000 };
+
+/* "main:TASK:alert2", the topic of an alert node. */
+static char *task_of_topic(const char *topic)
+{
+    const char *first = strchr(topic, ':'), *last = strrchr(topic, ':');
+    return first && last > first ? kap_strndup(first + 1, (size_t)(last - first - 1)) : kap_strdup("");
+}
+
+static bool add(struct changes *all, const json_t *o)
+{
+    struct change c = { 0 };
+    if (!kap_level_parse(kap_str(kap_json_get_cstr(o, "level")), &c.level) ||
+        kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(o, "time")), &c.time_ns, NULL) != KAP_OK ||
+        !json_object_get(o, "id"))
+        return false;
+    c.has_previous = kap_level_parse(kap_str(kap_json_get_cstr(o, "previousLevel")), &c.previous);
+    c.topic = kap_strdup(kap_json_get_cstr(o, "topic"));
+    c.id = kap_strdup(kap_json_get_cstr(o, "id"));
+    c.task = *kap_json_get_cstr(o, "task") ? kap_strdup(kap_json_get_cstr(o, "task")) : task_of_topic(c.topic);
+    KAP_GROW(all->v, all->cap, all->n + 1);
+    all->v[all->n++] = c;
+    return true;
+}
+
+static void free_change(struct change *c)
+{
+    kap_free(c->topic);
+    kap_free(c->id);
+    kap_free(c->task);
+}
+
+void changes_done(struct changes *c)
+{
+    for (size_t i = 0; i < c->n; i++)
+        free_change(&c->v[i]);
+    kap_free(c->v);
+    definitions_done(&c->tasks);
+    *c = (struct changes){ 0 };
+}
+
+static int by_time(const void *a, const void *b)
+{
+    const struct change *x = a, *y = b;
+    return (x->time_ns > y->time_ns) - (x->time_ns < y->time_ns);
+}
+
+static void sort(struct changes *c)
+{
+    if (c->n)
+        qsort(c->v, c->n, sizeof *c->v, by_time);
+}
+
+/* --- a server with a history --- */
+
+static enum kap_status fetch_page(struct kap_client *c, int64_t from_ns, int64_t to_ns, struct changes *all,
+                                  size_t *total, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    json_t *answer = NULL, *change;
+    size_t i;
+    kap_buf_adds(&path, "/alerts/history?from=");
+    kap_time_rfc3339nano(&path, from_ns);
+    kap_buf_adds(&path, "&to=");
+    kap_time_rfc3339nano(&path, to_ns);
+    kap_buf_addf(&path, "&limit=%d&offset=%zu", PAGE, all->n);
+    KAP_TRY(kap_client_json(c, "GET", path.p, NULL, &answer, err));
+    json_array_foreach(json_object_get(answer, "changes"), i, change)(void) add(all, change);
+    *total = (size_t)json_integer_value(json_object_get(answer, "total"));
+    (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(answer, "known-since")), &all->since_ns, NULL);
+    json_decref(answer);
+    return KAP_OK;
+}
+
+enum kap_status changes_fetch(struct kap_client *c, int64_t from_ns, int64_t to_ns, struct changes *ret,
+                              struct kap_error *err)
+{
+    struct changes all = { .has_topics = true };
+    enum kap_status st;
+    size_t total = 0, before;
+    do {
+        before = all.n;
+        st = fetch_page(c, from_ns, to_ns, &all, &total, err);
+    } while (st == KAP_OK && all.n < total && all.n > before);
+    if (st != KAP_OK) {
+        changes_done(&all);
+        return st;
+    }
+    sort(&all);
+    *ret = all;
+    return KAP_OK;
+}
+
+/* --- a file --- */
+
+/* {"collected": {"since": .., "every": .., "definitions": {..}}} */
+static void read_head(struct changes *all, const json_t *head)
+{
+    if (all->since_ns == 0)
+        (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(head, "since")), &all->since_ns, NULL);
+    (void)kap_duration_parse_go(kap_str(kap_json_get_cstr(head, "every")), &all->every_ns, NULL);
+    definitions_done(&all->tasks);
+    definitions_from_json(json_object_get(head, "definitions"), &all->tasks);
+    all->has_tasks = all->has_topics = true;
+}
+
+/* A handler writes every event, of which most do not change the level. It writes no topic, and several tasks may use the
+ * same ID, so only the event itself knows its previous level. */
+static void drop_repeated(struct changes *all)
+{
+    struct kap_map *levels = kap_map_new(); /* the latest change of each alert */
+    size_t kept = 0;
+    for (size_t i = 0; i < all->n; i++) {
+        KAP_AUTO_BUF struct kap_buf key = { 0 };
+        kap_buf_addf(&key, "%s%c%s", all->v[i].topic, 0, all->v[i].id);
+        const char *before = kap_map_get(levels, kap_buf_str(&key)), *now = kap_level_name(all->v[i].level);
+        const bool knows_best = !*all->v[i].topic && all->v[i].has_previous;
+        if (before && !knows_best ? before == now : all->v[i].level == all->v[i].previous) {
+            free_change(&all->v[i]);
+            continue;
+        }
+        kap_map_put(levels, kap_buf_str(&key), (void *)(uintptr_t)now);
+        all->v[kept++] = all->v[i];
+    }
+    all->n = kept;
+    kap_map_free(levels);
+}
+
+enum kap_status changes_read(const char *path, struct changes *ret, struct kap_error *err)
+{
+    struct changes all = { 0 };
+    char *line = NULL;
+    size_t size = 0, number = 0;
+    FILE *f = fopen(path, "re");
+    if (!f)
+        return kap_fail(err, KAP_EIO, "cannot open %s: %s", path, strerror(errno));
+    enum kap_status st = KAP_OK;
+    for (ssize_t n; st == KAP_OK && (n = getline(&line, &size, f)) > 0;) {
+        number++;
+        if (kap_str_trim(kap_strn(line, (size_t)n)).n == 0)
+            continue;
+        json_t *o = json_loadb(line, (size_t)n, JSON_ALLOW_NUL, NULL);
+        const json_t *head = json_object_get(o, "collected");
+        if (head)
+            read_head(&all, head);
+        else if (!add(&all, o) && !feof(f)) /* the last line may be incomplete */
+            st = kap_fail(err, KAP_EINVAL, "%s line %zu is no alert: it must be JSON with id, level and time", path,
+                          number);
+        json_decref(o);
+    }
+    free(line);
+    fclose(f);
+    if (st != KAP_OK) {
+        changes_done(&all);
+        return st;
+    }
+    sort(&all);
+    if (all.since_ns == 0 && all.n)
+        all.since_ns = all.v[0].time_ns;
+    drop_repeated(&all);
+    *ret = all;
+    return KAP_OK;
+}
+
+/* --- a server without a history: what changes between two looks is appended to a file --- */
+
+struct collecting {
+    struct kap_client *client;
+    FILE *file;
+    const char *path;
+    json_t *levels; /* {TOPIC: {ID: LEVEL}} */
+    json_t *counts; /* {TOPIC: events that it has had}: others need not be read */
+    bool is_first;  /* the present levels are no changes */
+};
+
+static enum kap_status write_line(const struct collecting *c, const json_t *o, struct kap_error *err)
+{
+    const bool ok = json_dumpf(o, c->file, JSON_COMPACT) == 0 && fputc('\n', c->file) != EOF && fflush(c->file) == 0;
+    return ok ? KAP_OK : kap_fail(err, KAP_ESTATE, "cannot write %s: %s", c->path, strerror(errno));
+}
+
+/* An alert that was OK before has begun `duration` before its latest event. */
+static void set_time(json_t *line, const json_t *state, bool begins)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    int64_t time_ns;
+    if (!begins || kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(state, "time")), &time_ns, NULL) != KAP_OK) {
+        json_object_set(line, "time", json_object_get(state, "time"));
+        return;
+    }
+    kap_time_rfc3339nano(&out, time_ns - json_integer_value(json_object_get(state, "duration")));
+    json_object_set_new(line, "time", json_string(out.p));
+}
+
+static enum kap_status take_event(const struct collecting *c, const char *topic, json_t *known, const json_t *event,
+                                  struct kap_error *err)
+{
+    const json_t *state = json_object_get(event, "state");
+    const char *id = kap_json_get_cstr(event, "id"), *level = kap_json_get_cstr(state, "level");
+    const char *before = *kap_json_get_cstr(known, id) ? kap_json_get_cstr(known, id) : "OK";
+    if (strcmp(before, level) == 0)
+        return KAP_OK;
+    json_t *line = json_pack("{s:s, s:s, s:s, s:s, s:s}", "topic", topic, "id", id, "level", level, "previousLevel",
+                             before, "message", kap_json_get_cstr(state, "message"));
+    set_time(line, state, strcmp(before, "OK") == 0);
+    const enum kap_status st = c->is_first ? KAP_OK : write_line(c, line, err);
+    json_object_set_new(known, id, json_string(level)); /* frees `before` */
+    json_decref(line);
+    return st;
+}
+
+static enum kap_status look_at(const struct collecting *c, const char *topic, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    json_t *answer = NULL, *event, *known = json_object_get(c->levels, topic);
+    size_t i;
+    kap_buf_adds(&path, "/alerts/topics/");
+    kap_client_escape(&path, topic);
+    kap_buf_adds(&path, "/events?min-level=OK");
+    enum kap_status st = kap_client_json(c->client, "GET", path.p, NULL, &answer, err);
+    if (!known)
+        json_object_set_new(c->levels, topic, known = json_object());
+    json_array_foreach(json_object_get(answer, "events"), i, event)
+    {
+        if (st == KAP_OK)
+            st = take_event(c, topic, known, event, err);
+    }
+    json_decref(answer);
+    return st == KAP_ENOTFOUND ? KAP_OK : st; /* the topic is gone */
+}
+
+static enum kap_status look(struct collecting *c, struct kap_error *err)
+{
+    json_t *answer = NULL, *topic;
+    size_t i;
+    KAP_TRY(kap_client_json(c->client, "GET", "/alerts/topics", NULL, &answer, err));
+    enum kap_status st = KAP_OK;
+    json_array_foreach(json_object_get(answer, "topics"), i, topic)
+    {
+        const char *id = kap_json_get_cstr(topic, "id");
+        json_t *count = json_object_get(topic, "collected");
+        if (st != KAP_OK || (count && json_equal(count, json_object_get(c->counts, id))))
+            continue;
+        st = look_at(c, id, err);
+        if (st == KAP_OK && count)
+            json_object_set(c->counts, id, count);
+    }
+    json_decref(answer);
+    c->is_first = c->is_first && st != KAP_OK;
+    return st;
+}
+
+static enum kap_status write_head(const struct collecting *c, int64_t every_ns, struct kap_error *err)
+{
+    struct definitions all;
+    KAP_AUTO_BUF struct kap_buf since = { 0 }, every = { 0 };
+    KAP_TRY(definitions_fetch_tasks(c->client, &all, err));
+    kap_time_rfc3339nano(&since, kap_clock_wall(&kap_clock_system));
+    kap_duration_format_go(&every, every_ns);
+    json_t *head = json_pack("{s:{s:s, s:s, s:o}}", "collected", "since", since.p, "every", every.p, "definitions",
+                             definitions_to_json(&all));
+    const enum kap_status st = write_line(c, head, err);
+    json_decref(head);
+    definitions_done(&all);
+    return st;
+}
+
+/* A file that is continued says which levels are known. */
+static void recall(struct collecting *c)
+{
+    struct changes before;
+    if (changes_read(c->path, &before, NULL) != KAP_OK)
+        return;
+    c->is_first = before.since_ns == 0;
+    for (size_t i = 0; i < before.n; i++) {
+        json_t *known = json_object_get(c->levels, before.v[i].topic);
+        if (!known)
+            json_object_set_new(c->levels, before.v[i].topic, known = json_object());
+        json_object_set_new(known, before.v[i].id, json_string(kap_level_name(before.v[i].level)));
+    }
+    changes_done(&before);
+}
+
+static enum kap_status run(struct collecting *c, int64_t every_ns, int64_t for_ns, struct kap_error *err)
+{
+    const struct timespec pause = { every_ns / KAP_S, every_ns % KAP_S };
+    const int64_t end_ns = for_ns ? kap_clock_mono(&kap_clock_system) + for_ns : INT64_MAX;
+    bool was_away = false;
+    KAP_TRY(write_head(c, every_ns, err));
+    for (;;) {
+        struct kap_error why;
+        const enum kap_status st = look(c, &why);
+        if (st == KAP_ESTATE)
+            return kap_fail(err, st, "%s", why.msg);
+        if (st != KAP_OK && !was_away)
+            fprintf(stderr, "%s; trying again\n", why.msg);
+        was_away = st != KAP_OK;
+        if (kap_clock_mono(&kap_clock_system) + every_ns > end_ns)
+            return KAP_OK;
+        (void)nanosleep(&pause, NULL);
+    }
+}
+
+enum kap_status changes_collect(struct kap_client *client, const char *path, int64_t every_ns, int64_t for_ns,
+                                struct kap_error *err)
+{
+    struct collecting c = {
+        .client = client, .path = path, .levels = json_object(), .counts = json_object(), .is_first = true
+    };
+    recall(&c);
+    const int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600); /* scripts may contain secrets */
+    c.file = fd < 0 ? NULL : fdopen(fd, "a");
+    const enum kap_status st = c.file ? run(&c, every_ns, for_ns, err)
+                                      : kap_fail(err, KAP_EIO, "cannot open %s: %s", path, strerror(errno));
+    if (c.file)
+        fclose(c.file);
+    json_decref(c.levels);
+    json_decref(c.counts);
+    return st;
+}

@@ -1,0 +1,162 @@
+#include "alerts/notify/action_link.h"
+
+#include "base/base64.h"
+#include "base/mem.h"
+
+#include <ctype.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+
+enum {
+    VERSION = 1,
+    INCIDENT_VERSION = 2,
+    SIGNED_BYTES = 20,
+    SIGNATURE_BYTES = 16,
+    BYTES = SIGNED_BYTES + SIGNATURE_BYTES
+};
+
+/* --- numbers, the highest byte first --- */
+
+static unsigned char *put(unsigned char *to, uint64_t v, size_t bytes)
+{
+    for (size_t i = 0; i < bytes; i++)
+        to[i] = (unsigned char)(v >> 8 * (bytes - 1 - i));
+    return to + bytes;
+}
+
+static uint64_t get(const unsigned char **from, size_t bytes)
+{
+    uint64_t v = 0;
+    for (size_t i = 0; i < bytes; i++)
+        v = v << 8 | *(*from)++;
+    return v;
+}
+
+/* Not a fast hash: nobody can choose an event ID that has the number of another alert. */
+static uint64_t number_of(struct kap_str text, size_t bytes)
+{
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    const unsigned char *at = digest;
+    SHA256((const unsigned char *)text.p, text.n, digest);
+    return get(&at, bytes);
+}
+
+uint64_t kap_action_link_alert(struct kap_str topic, struct kap_str event)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_buf_add(&text, topic);
+    kap_buf_addc(&text, '\0');
+    kap_buf_add(&text, event);
+    return number_of(kap_buf_str(&text), sizeof(uint64_t));
+}
+
+uint16_t kap_action_link_receiver(struct kap_str handler)
+{
+    return (uint16_t)number_of(handler, sizeof(uint16_t));
+}
+
+/* --- tokens --- */
+
+static void sign(const unsigned char *data, struct kap_str key, unsigned char ret[SHA256_DIGEST_LENGTH])
+{
+    unsigned n = SHA256_DIGEST_LENGTH;
+    HMAC(EVP_sha256(), key.p, (int)key.n, data, SIGNED_BYTES, ret, &n);
+}
+
+void kap_action_link_write(const struct kap_action_link *a, struct kap_str key, char ret[KAP_ACTION_LINK_TOKEN + 1])
+{
+    unsigned char bytes[BYTES], signature[SHA256_DIGEST_LENGTH], *to = bytes;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    to = put(to, a->covers_incident ? INCIDENT_VERSION : VERSION, 1);
+    to = put(to, a->key, sizeof a->key);
+    to = put(to, a->expires_s, sizeof a->expires_s);
+    to = put(to, a->alert, sizeof a->alert);
+    to = put(to, a->receiver, sizeof a->receiver);
+    to = put(to, a->state.taken, sizeof a->state.taken);
+    to = put(to, a->state.silenced, sizeof a->state.silenced);
+    sign(bytes, key, signature);
+    memcpy(to, signature, SIGNATURE_BYTES);
+    kap_base64url(&text, kap_strn((const char *)bytes, BYTES));
+    memcpy(ret, text.p, KAP_ACTION_LINK_TOKEN + 1);
+}
+
+static bool is_token_char(char c)
+{
+    return isalnum((unsigned char)c) || c == '-' || c == '_';
+}
+
+static bool decode(struct kap_str token, unsigned char ret[BYTES])
+{
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+    if (token.n != KAP_ACTION_LINK_TOKEN || !kap_base64url_decode(&bytes, token))
+        return false;
+    memcpy(ret, bytes.p, BYTES);
+    return true;
+}
+
+bool kap_action_link_read(struct kap_str token, struct kap_action_link *ret)
+{
+    unsigned char bytes[BYTES];
+    const unsigned char *at = bytes;
+    const uint64_t version = decode(token, bytes) ? get(&at, 1) : 0;
+    if (version != VERSION && version != INCIDENT_VERSION)
+        return false;
+    ret->covers_incident = version == INCIDENT_VERSION;
+    ret->key = (uint16_t)get(&at, sizeof ret->key);
+    ret->expires_s = (uint32_t)get(&at, sizeof ret->expires_s);
+    ret->alert = get(&at, sizeof ret->alert);
+    ret->receiver = (uint16_t)get(&at, sizeof ret->receiver);
+    ret->state.taken = (uint16_t)get(&at, sizeof ret->state.taken);
+    ret->state.silenced = (uint8_t)get(&at, sizeof ret->state.silenced);
+    return true;
+}
+
+bool kap_action_link_is_signed(struct kap_str token, struct kap_str key)
+{
+    unsigned char bytes[BYTES], signature[SHA256_DIGEST_LENGTH];
+    if (!decode(token, bytes))
+        return false;
+    sign(bytes, key, signature);
+    return CRYPTO_memcmp(bytes + SIGNED_BYTES, signature, SIGNATURE_BYTES) == 0;
+}
+
+/* --- texts that are kept --- */
+
+/* The slashes are escaped in the body of a form. */
+static const char *after_path(const char *from, const char *end)
+{
+    static const char *const paths[] = { KAP_ACTION_LINK_PATH, "%2Fa%2F" };
+    const char *first = NULL;
+    for (size_t i = 0; i < KAP_COUNT(paths); i++) {
+        const size_t n = strlen(paths[i]);
+        const char *at = memmem(from, (size_t)(end - from), paths[i], n);
+        if (at && (!first || at + n < first))
+            first = at + n;
+    }
+    return first;
+}
+
+void kap_action_link_hide(struct kap_buf *text)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    const char *from = text->p, *end = from + text->n, *token;
+    while (from < end && (token = after_path(from, end))) {
+        size_t n = 0;
+        while (token + n < end && is_token_char(token[n]))
+            n++;
+        kap_buf_addn(&out, from, (size_t)(token - from));
+        from = token;
+        if (n == KAP_ACTION_LINK_TOKEN || (n && token + n == end)) { /* the text may be cut */
+            kap_buf_adds(&out, "***");
+            from += n;
+        }
+    }
+    if (out.n == 0)
+        return;
+    kap_buf_addn(&out, from, (size_t)(end - from));
+    const struct kap_buf old = *text;
+    *text = out;
+    out = old;
+}

@@ -1,0 +1,219 @@
+#include "alerts/notify/sent_content.h"
+
+#include "alerts/notify/action_link.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "base/percent.h"
+#include "base/url.h"
+
+#include <ctype.h>
+
+#define HIDDEN "***"
+enum {
+    LONGEST_SECRET = 1024, /* a secret that is cut at the end of the text is still found */
+    SHORT_SECRET = 6,      /* shorter ones may be part of any word */
+    WORD_MAX = 20,         /* longer parts of a path count as keys */
+};
+
+/* --- detection of secrets --- */
+
+/* For text that no descriptor describes, such as messages and comments. */
+static bool is_secret_name(struct kap_str name)
+{
+    static const char *const ends[] = { "token",      "password",    "passwd",       "passphrase", "secret",
+                                        "apikey",     "accesskey",   "privatekey",   "routingkey", "servicekey",
+                                        "userkey",    "appkey",      "authkey",      "signingkey", "integrationkey",
+                                        "credential", "credentials", "authorization" };
+    char plain[32];
+    size_t n = 0;
+    for (size_t i = name.n > sizeof plain ? name.n - sizeof plain : 0; i < name.n; i++)
+        if (name.p[i] != '-' && name.p[i] != '_')
+            plain[n++] = (char)tolower((unsigned char)name.p[i]);
+    for (size_t i = 0; i < KAP_COUNT(ends); i++) {
+        const size_t k = strlen(ends[i]);
+        if (n >= k && memcmp(plain + n - k, ends[i], k) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void add_secrets(struct kap_strings *all, size_t cap, const struct kap_prop *props, const void *object)
+{
+    for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
+        if (p->kind != KAP_PROP_STRING || !kap_prop_is_hidden(p))
+            continue;
+        const struct kap_str *value = (const void *)((const char *)object + p->offset);
+        if (value->n && all->n < cap)
+            all->v[all->n++] = *value;
+    }
+}
+
+struct kap_strings kap_sent_secrets(const struct kap_handler_type *type, const void *options,
+                                    const struct kap_handler_env *env, struct kap_arena *arena)
+{
+    enum { MOST = 64 };
+    struct kap_str found[MOST];
+    struct kap_strings all = { found, 0 };
+    add_secrets(&all, MOST, type->props, options);
+    for (size_t i = 0; env->config && i < env->nconfigs; i++)
+        add_secrets(&all, MOST, type->config_props, (const char *)env->config + i * type->config_size);
+    struct kap_strings ret = { all.n ? KAP_ARENA_ARRAY(arena, struct kap_str, all.n) : NULL, all.n };
+    for (size_t i = 0; i < all.n; i++)
+        ret.v[i] = kap_arena_str(arena, all.v[i]); /* a configuration may be freed before the request ends */
+    return ret;
+}
+
+/* --- removal from texts --- */
+
+static bool is_part_of_word(char c)
+{
+    return isalnum((unsigned char)c) || c == '_';
+}
+
+static void hide(struct kap_buf *text, struct kap_str secret)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    size_t from = 0;
+    const char *at;
+    while (secret.n && text->n > from && (at = memmem(text->p + from, text->n - from, secret.p, secret.n))) {
+        const size_t begin = (size_t)(at - text->p), end = begin + secret.n;
+        const bool is_apart = (begin == 0 || !is_part_of_word(at[-1])) &&
+                              (end == text->n || !is_part_of_word(text->p[end]));
+        kap_buf_addn(&out, text->p + from, begin - from);
+        if (secret.n >= SHORT_SECRET || is_apart)
+            kap_buf_adds(&out, HIDDEN);
+        else
+            kap_buf_add(&out, secret);
+        from = end;
+    }
+    if (from == 0)
+        return;
+    kap_buf_addn(&out, text->p + from, text->n - from);
+    const struct kap_buf old = *text;
+    *text = out;
+    out = old;
+}
+
+/* Removes the secret in plain form, and escaped for JSON and for URLs. */
+static void hide_all_forms(struct kap_buf *text, struct kap_str secret)
+{
+    KAP_AUTO_BUF struct kap_buf json = { 0 }, url = { 0 };
+    hide(text, secret);
+    kap_json_escape(&json, secret, true);
+    if (json.n != secret.n + 2) /* with the quotes */
+        hide(text, kap_strn(json.p + 1, json.n - 2));
+    kap_url_escape(&url, secret);
+    if (url.n != secret.n)
+        hide(text, kap_buf_str(&url));
+}
+
+/* The end of the value that begins at `i`: a quoted string, or text up to the next separator. Within a string the
+ * quotes are escaped. */
+static size_t end_of_value(struct kap_str s, size_t i)
+{
+    const char quote = s.p[i];
+    if (quote == '"' && s.p[i - 1] == '\\') {
+        const char *end = memmem(s.p + i, s.n - i, "\\\"", 2);
+        return end ? (size_t)(end - s.p) : s.n;
+    }
+    if (quote != '"' && quote != '\'') {
+        while (i < s.n && !isspace((unsigned char)s.p[i]) && !strchr(",;&}])<\"'", s.p[i]))
+            i++;
+        return i;
+    }
+    for (i++; i < s.n && s.p[i] != quote; i++)
+        i += s.p[i] == '\\';
+    return KAP_MIN(i, s.n);
+}
+
+/* "token": "..", token=.., Token: .. */
+void kap_sent_hide_named(struct kap_buf *out, struct kap_str s, const char *marks)
+{
+    size_t from = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        if (!s.p[i] || !strchr(marks, s.p[i]))
+            continue;
+        size_t end = i, begin;
+        while (end > from && strchr(" \"'\\", s.p[end - 1]))
+            end--;
+        for (begin = end; begin > from && (is_part_of_word(s.p[begin - 1]) || s.p[begin - 1] == '-');)
+            begin--;
+        if (begin == end || !is_secret_name(kap_strn(s.p + begin, end - begin)))
+            continue;
+        size_t value = i + 1;
+        while (value < s.n && (s.p[value] == ' ' || s.p[value] == '\\'))
+            value++;
+        if (value == s.n || s.p[value] == '{' || s.p[value] == '[')
+            continue;
+        const bool quoted = s.p[value] == '"' || s.p[value] == '\'';
+        const size_t after = end_of_value(s, value);
+        if (after > value + quoted) {
+            kap_buf_addn(out, s.p + from, value + quoted - from);
+            kap_buf_adds(out, HIDDEN);
+            from = after;
+        }
+        i = KAP_MAX(i, after - 1);
+    }
+    kap_buf_addn(out, s.p + from, s.n - from);
+}
+
+struct kap_str kap_sent_cut(struct kap_str text)
+{
+    return kap_utf8_cut(text, KAP_SENT_BYTES);
+}
+
+void kap_sent_text(struct kap_buf *out, struct kap_str text, struct kap_strings secrets)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    const size_t at = out->n;
+    kap_buf_addn(&b, text.p, KAP_MIN(text.n, (size_t)KAP_SENT_BYTES + LONGEST_SECRET));
+    for (size_t i = 0; i < secrets.n; i++)
+        hide_all_forms(&b, secrets.v[i]);
+    kap_action_link_hide(&b);
+    kap_sent_hide_named(out, kap_buf_str(&b), ":=");
+    out->n = at + kap_sent_cut(kap_strn(out->p + at, out->n - at)).n;
+}
+
+/* --- URLs --- */
+
+/* "enqueue", "v2", "api.php"; not "T024BE7LD", "xoxb-17653672481-19874698323" */
+static bool is_word(struct kap_str s)
+{
+    size_t digits = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        digits += isdigit((unsigned char)s.p[i]) != 0;
+        if (!is_part_of_word(s.p[i]) && s.p[i] != '-' && s.p[i] != '.')
+            return false;
+    }
+    return s.n <= 3 || (s.n < WORD_MAX && (digits == 0 || (digits == s.n && s.n < 8)));
+}
+
+/* Whether the part of a path is also in a secret URL, or contains a secret. */
+static bool is_secret_part(struct kap_str s, struct kap_str host, struct kap_strings secrets)
+{
+    for (size_t i = 0; i < secrets.n; i++) {
+        const struct kap_str v = secrets.v[i];
+        const bool is_url = kap_url_split(v).has_scheme && memmem(v.p, v.n, host.p, host.n);
+        if (is_url ? s.n && memmem(v.p, v.n, s.p, s.n) : memmem(s.p, s.n, v.p, v.n) != NULL)
+            return true;
+    }
+    return false;
+}
+
+void kap_sent_url(struct kap_buf *out, struct kap_str url, struct kap_strings secrets)
+{
+    const struct kap_url u = kap_url_split_leniently(url);
+    if (!u.has_scheme)
+        return;
+    kap_buf_addf(out, "%.*s://%.*s", KAP_STR_ARG(u.scheme), KAP_STR_ARG(u.address));
+    for (size_t end = 0; end < u.path.n;) {
+        const size_t begin = ++end;
+        while (end < u.path.n && u.path.p[end] != '/')
+            end++;
+        const struct kap_str part = kap_strn(u.path.p + begin, end - begin);
+        kap_buf_addc(out, '/');
+        kap_buf_add(out, is_word(part) && !is_secret_part(part, u.address, secrets) ? part : KAP_STR(HIDDEN));
+    }
+    if (u.path.n < u.rest.n && u.rest.p[u.path.n] == '?')
+        kap_buf_adds(out, "?" HIDDEN);
+}

@@ -1,0 +1,402 @@
+/* When the leader looks at a row again, and what it then tells the driver. Each row has at most one timer. A row without one
+ * is owed nothing until an event, a result, a command or a definition changes that.
+ *
+ * A new leader reviews all rows that are open or owe something. */
+#include "alerts/state/table_internal.h"
+
+#include "alerts/state/groups.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+#define LOOK_NS (250 * KAP_MS) /* how often silences and schedules are asked for changes, while any row is open */
+enum {
+    AT_ONCE = 1000, /* rows that are reviewed before the driver does other work */
+    ELDERS = 8,
+};
+
+/* --- timers --- */
+
+static int by_time(const void *a, const void *b)
+{
+    const struct kap_active_alert *x = a, *y = b;
+    if (x->wake_ns != y->wake_ns)
+        return x->wake_ns < y->wake_ns ? -1 : 1;
+    const int64_t x_ns = kap_alert_timestamps_latest(&x->marks), y_ns = kap_alert_timestamps_latest(&y->marks);
+    return x_ns < y_ns ? -1 : x_ns > y_ns;
+}
+
+static void moved(void *item, size_t index)
+{
+    ((struct kap_active_alert *)item)->timer = (uint32_t)index + 1;
+}
+
+void kap_alert_table_timers_init(struct kap_topics *ts)
+{
+    kap_heap_init(&ts->table.timers, by_time, moved);
+}
+
+void kap_row_sleep(struct kap_topics *ts, struct kap_active_alert *o)
+{
+    if (o->timer)
+        (void)kap_heap_remove(&ts->table.timers, o->timer - 1);
+    o->timer = 0;
+}
+
+void kap_row_wake(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
+{
+    if (!ts->table.leads || at_ns == INT64_MAX || (o->timer && o->wake_ns <= at_ns))
+        return;
+    kap_row_sleep(ts, o);
+    o->wake_ns = at_ns;
+    kap_heap_push(&ts->table.timers, o);
+}
+
+void kap_topic_changed(struct kap_topics *ts, struct kap_topic *t)
+{
+    t->changed_for = ts->table.rounds + 1;
+    ts->table.topics_changed = true;
+}
+
+void kap_alert_table_call_driver(struct kap_topics *ts)
+{
+    if (ts->opts.driver.wake)
+        ts->opts.driver.wake(ts->opts.driver.ctx);
+}
+
+/* --- effects --- */
+
+struct kap_effect *kap_effects_add(struct kap_effects *all, int kind, struct kap_row_name row)
+{
+    if (!all->arena)
+        all->arena = kap_arena_new_small();
+    KAP_GROW(all->v, all->cap, all->n + 1);
+    all->v[all->n] = (struct kap_effect){ .kind = kind, .row = { row.topic, kap_arena_str(all->arena, row.id) } };
+    return &all->v[all->n++];
+}
+
+void kap_effects_changed(struct kap_topics *ts, struct kap_effects *all, struct kap_active_alert *o)
+{
+    kap_row_changed(ts, o);
+    kap_effects_add(all, KAP_EFFECT_CHANGED, kap_row_name_of(o))->time_ns = o->state->time_ns;
+}
+
+static void run_effect(struct kap_topics *ts, const struct kap_effect *e)
+{
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
+    if (e->kind == KAP_EFFECT_NOTIFY) {
+        d->notify(d->ctx, e->ev, e->internal ? KAP_STR("") : e->handler, e->note);
+        if (e->internal)
+            kap_topics_run_internal(ts, e->internal, e->ev, kap_clock_mono(ts->opts.clock));
+    } else if (e->kind == KAP_EFFECT_CHANGED && d->changed) {
+        d->changed(d->ctx, e->row, e->time_ns);
+    } else if (e->kind == KAP_EFFECT_RAISE && d->raise) {
+        d->raise(d->ctx, e->ev);
+    } else if (e->kind == KAP_EFFECT_COVER && d->cover) {
+        d->cover(d->ctx, e->row, e->by, e->note, e->time_ns);
+    }
+}
+
+void kap_effects_run(struct kap_topics *ts, struct kap_effects *all)
+{
+    for (size_t i = 0; i < all->n; i++) {
+        run_effect(ts, &all->v[i]);
+        kap_event_unref(all->v[i].ev);
+        kap_handler_unref(all->v[i].internal);
+    }
+    kap_free(all->v);
+    kap_arena_free(all->arena);
+    *all = (struct kap_effects){ 0 };
+}
+
+/* --- one row --- */
+
+struct kap_event *kap_reconcile_latest(struct kap_reconcile *v)
+{
+    if (!v->latest)
+        v->latest = kap_row_event(v->o, kap_state_event(v->ts, v->o->topic, v->o->state));
+    return v->latest;
+}
+
+struct kap_event *kap_reconcile_shown(struct kap_reconcile *v)
+{
+    if (v->o->state->level == v->o->level)
+        return kap_reconcile_latest(v);
+    if (!v->shown)
+        v->shown = kap_row_event(v->o, kap_row_shown_bytes(v->ts, v->o));
+    v->shown->level = v->o->level;
+    return v->shown;
+}
+
+unsigned kap_reconcile_holds(struct kap_reconcile *v)
+{
+    if (!v->has_holds)
+        v->holds = kap_due_holds(v->ts, v->o, kap_reconcile_shown(v), v->now_ns);
+    v->has_holds = true;
+    return v->holds;
+}
+
+void kap_reconcile_done(struct kap_reconcile *v)
+{
+    kap_event_unref(v->latest);
+    kap_event_unref(v->shown);
+}
+
+/* Calls fn for each time in the cells that is compared with the clock or with another one of them. */
+static void each_time(struct kap_active_alert *o, void (*fn)(int64_t *time_ns, int64_t *ctx), int64_t *ctx)
+{
+    for (size_t i = 0; i < o->nflog_count; i++)
+        fn(&o->nflog[i].queued_ns, ctx);
+    for (size_t i = 0; i < o->nescalations; i++) {
+        struct kap_escalation *e = &o->escalations[i];
+        int64_t *const times[] = { &e->round_ns, &e->shift_ns, &e->acknowledged_ns, &e->covered_ns };
+        for (size_t k = 0; k < KAP_COUNT(times); k++)
+            fn(times[k], ctx);
+    }
+}
+
+static void note_latest(int64_t *time_ns, int64_t *latest_ns) /* NOLINT(readability-non-const-parameter): each_time() */
+{
+    *latest_ns = KAP_MAX(*latest_ns, *time_ns);
+}
+
+static void move_back(int64_t *time_ns, int64_t *by_ns) /* NOLINT(readability-non-const-parameter): each_time() */
+{
+    if (*time_ns)
+        *time_ns = KAP_MAX(*time_ns - *by_ns, 1);
+}
+
+/* Times in the future were noted by a leader with another clock. They keep their order, and count from now. */
+static void move_times_back(struct kap_active_alert *o, int64_t now_ns)
+{
+    int64_t latest_ns = 0;
+    each_time(o, note_latest, &latest_ns);
+    int64_t by_ns = latest_ns - now_ns + 1;
+    if (by_ns > 0)
+        each_time(o, move_back, &by_ns);
+}
+
+static void encode_decisions(const struct kap_active_alert *o, struct kap_buf *out)
+{
+    kap_buf_reset(out);
+    kap_buf_addc(out, (char)o->state->sent);
+    kap_decisions_encode(o, out);
+}
+
+/* The entries of the notifications have the cells. Without one, a change needs an entry of its own. */
+static void log_decisions(struct kap_reconcile *v)
+{
+    struct kap_topics *ts = v->ts;
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
+    bool is_logged = false;
+    for (size_t i = 0; i < v->effects->n; i++) {
+        struct kap_effect *e = &v->effects->v[i];
+        is_logged |= e->kind == KAP_EFFECT_NOTIFY;
+        if (e->kind != KAP_EFFECT_NOTIFY || !d->has_followers || !d->has_followers(d->ctx))
+            continue;
+        kap_buf_reset(&ts->table.after);
+        kap_alert_table_note_of_reconcile(v->o, e, &ts->table.after);
+        e->note = kap_arena_str(v->effects->arena, kap_buf_str(&ts->table.after));
+    }
+    encode_decisions(v->o, &ts->table.after);
+    if (is_logged)
+        kap_row_changed(ts, v->o);
+    else if (!kap_str_eq(kap_buf_str(&ts->table.before), kap_buf_str(&ts->table.after)))
+        kap_effects_changed(ts, v->effects, v->o);
+}
+
+static void reconcile(struct kap_reconcile *v)
+{
+    kap_row_sleep(v->ts, v->o);
+    encode_decisions(v->o, &v->ts->table.before);
+    move_times_back(v->o, v->now_ns);
+    if (v->o->is_assumed)
+        kap_due_assume(v);
+    kap_due_reconcile(v);
+    kap_escalation_reconcile(v);
+    kap_storm_reconcile(v, v->effects->n > 0);
+    kap_acknowledgement_reconcile(v);
+    log_decisions(v);
+    kap_tasks_reconcile(v);
+    kap_row_wake(v->ts, v->o, KAP_MAX(v->wake_ns, v->now_ns + 1));
+    kap_reconcile_done(v);
+}
+
+/* What only the driver knows of a row. It is asked without the lock, so the row is found again afterwards. */
+static void ask_driver(struct kap_reconcile *v, struct kap_arena *arena, struct kap_row_name elders[ELDERS])
+{
+    struct kap_topics *ts = v->ts;
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
+    const bool recalls = d->recall && kap_topic_lacks_script(v->o->topic, kap_rule_read(v->o->rule).run);
+    const bool asks = d->elders && kap_escalation_asks_for_elders(v->o, v->now_ns);
+    const bool may_storm = d->storm && (v->o->nescalations || v->o->storm);
+    if (!recalls && !asks && !may_storm)
+        return;
+    struct kap_listed_alert alert;
+    kap_listed_alert_facts(&alert, v->o);
+    alert.id = kap_arena_str(arena, kap_state_id(v->o->state));
+    kap_unlock(&ts->lock);
+    if (recalls)
+        d->recall(d->ctx, kap_sym_str(alert.topics[0]));
+    v->elders = elders;
+    v->nelders = asks ? d->elders(d->ctx, &alert, arena, elders, ELDERS) : 0;
+    if (may_storm)
+        v->storm = d->storm(d->ctx, &alert);
+    kap_lock(&ts->lock);
+    v->o = kap_row_find(ts, kap_sym_str(alert.topics[0]), alert.id);
+}
+
+/* False: no row is due. */
+static bool reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
+{
+    struct kap_effects effects = { 0 };
+    struct kap_row_name elders[ELDERS];
+    struct kap_reconcile v = {
+        .ts = ts, .effects = &effects, .now_ns = kap_clock_wall(ts->opts.clock), .wake_ns = INT64_MAX
+    };
+    kap_lock(&ts->lock);
+    v.o = kap_heap_peek(&ts->table.timers);
+    const bool is_due = v.o && v.o->wake_ns <= v.now_ns;
+    if (is_due)
+        ask_driver(&v, arena, elders);
+    if (is_due && v.o)
+        reconcile(&v);
+    kap_unlock(&ts->lock);
+    kap_effects_run(ts, &effects);
+    return is_due;
+}
+
+/* A group waits for the reviews of rows, which may join it. Returns the number of its rows; 0: no group is due. */
+static size_t reconcile_next_group(struct kap_topics *ts)
+{
+    struct kap_effects effects = { 0 };
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    kap_lock(&ts->lock);
+    const struct kap_active_alert *first = kap_heap_peek(&ts->table.timers);
+    const bool is_due = kap_groups_get_deadline(ts) <= now_ns && !(first && first->wake_ns == 0) &&
+                        !ts->table.topics_changed;
+    const size_t n = is_due ? kap_groups_reconcile_first(ts, now_ns, &effects) : 0;
+    kap_unlock(&ts->lock);
+    kap_effects_run(ts, &effects);
+    return n;
+}
+
+/* --- which rows --- */
+
+struct causes {
+    bool all, holds, inhibition, schedules;
+};
+
+/* Whether the beginning or the end of a hold may change what is owed. */
+static bool waits_for_holds(const struct kap_active_alert *o)
+{
+    for (size_t i = 0; i < o->nflog_count; i++)
+        if (o->nflog[i].is_behind || o->nflog[i].is_unsure || o->nflog[i].result == KAP_RESULT_REFUSED)
+            return true;
+    const struct kap_handler *h;
+    for (size_t i = 0; o->level != KAP_LEVEL_OK && (h = kap_topic_handler_at(o->topic, i)); i++)
+        if ((h->rules.repeat_ns && !kap_handler_has_groups(h)) || kap_handler_takes_acknowledgements(h))
+            return true;
+    return o->nescalations || o->state->sent != o->state->level;
+}
+
+/* An inhibited alert often ends with the same data as its inhibitor. That end has to arrive before the alert counts as owed, and
+ * as an event with a category it waits on its way. */
+static void wake_rows(struct kap_topics *ts, struct causes c, int64_t wall_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    struct kap_active_alert *o;
+    if (!c.all && !c.holds && !c.inhibition && !c.schedules && !table->topics_changed)
+        return;
+    table->rounds++;
+    for (size_t i = 0; (o = kap_table_next(&table->by_alert, &i));) {
+        const bool is_held = c.holds && waits_for_holds(o);
+        const bool has_people = c.schedules && (o->nescalations || o->is_pinned);
+        if (is_held || (!o->is_ended && (c.all || has_people || o->topic->changed_for == table->rounds)))
+            kap_row_wake(ts, o, 0);
+        else if (c.inhibition && o->has_category && waits_for_holds(o))
+            kap_row_wake(ts, o, wall_ns + 2 * KAP_INHIBITOR_NS);
+    }
+    table->topics_changed = false;
+}
+
+/* A silence of one row may hold all rows of its alert. If the row was moved, it is not found by its name. */
+static void wake_alert(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    struct kap_topics *ts = ctx;
+    struct kap_active_alert *other, *o = kap_row_find(ts, topic, id);
+    for (size_t at = 0; o && (other = kap_row_next_of_alert(ts, o, &at));)
+        if (waits_for_holds(other))
+            kap_row_wake(ts, other, 0);
+    if (o || !kap_topic_is_anonymous(topic))
+        return;
+    const char *task = topic.p + strlen("main:"), *colon = memchr(task, ':', topic.n - strlen("main:"));
+    for (size_t at = 0; (other = kap_row_next_of_task(ts, kap_strn(task, (size_t)(colon - task)), id, &at));)
+        kap_row_wake(ts, other, 0);
+}
+
+static void note_causes(struct kap_topics *ts, int64_t wall_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    const uint64_t revision = ts->schedules.revision ? ts->schedules.revision(ts->schedules.ctx) + 1 : 0;
+    struct causes c = { .all = !table->leads || wall_ns < table->ran_ns - KAP_S, /* or the clock was set back */
+                        .inhibition = table->inhibition_changed,
+                        .schedules = revision != table->reviewed_revision };
+    if (c.all) {
+        kap_escalation_forget_steps(ts);
+        kap_groups_forget_all(ts);
+    }
+    table->leads = true;
+    table->ran_ns = wall_ns;
+    table->inhibition_changed = false;
+    table->reviewed_revision = revision;
+    c.holds = ts->opts.silences && kap_silences_changes(ts->opts.silences, wall_ns, wake_alert, ts);
+    wake_rows(ts, c, wall_ns);
+}
+
+void kap_topics_follows(struct kap_topics *ts)
+{
+    struct kap_active_alert *o;
+    if (!ts->table.leads) /* only this thread changes it */
+        return;
+    kap_lock(&ts->lock);
+    while ((o = kap_heap_peek(&ts->table.timers)))
+        kap_row_sleep(ts, o);
+    kap_groups_forget_all(ts);
+    ts->table.leads = false;
+    kap_unlock(&ts->lock);
+}
+
+int64_t kap_topics_run(struct kap_topics *ts, bool decides)
+{
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    int64_t next_ns = kap_tasks_poll(ts, wall_ns);
+    decides = decides && ts->opts.driver.notify;
+    kap_lock(&ts->lock);
+    kap_rows_expire(ts, wall_ns);
+    struct kap_listed_alerts *old = kap_listed_alerts_expire(ts, kap_clock_mono(ts->opts.clock));
+    if (decides)
+        note_causes(ts, wall_ns);
+    const struct kap_active_alert *first = kap_heap_peek(&ts->table.timers);
+    const bool has_due = decides && ((first && first->wake_ns <= wall_ns) || kap_groups_get_deadline(ts) <= wall_ns);
+    kap_unlock(&ts->lock);
+    kap_listed_alerts_unref(old);
+    KAP_AUTO_ARENA struct kap_arena *arena = has_due ? kap_arena_new_small() : NULL;
+    for (int n = 0; has_due && n < AT_ONCE && reconcile_next(ts, arena); n++)
+        continue;
+    for (size_t n = 0, rows = has_due; rows && n < AT_ONCE; n += rows)
+        rows = reconcile_next_group(ts);
+    kap_lock(&ts->lock);
+    const struct kap_alert_table *table = &ts->table;
+    first = decides ? kap_heap_peek(&table->timers) : NULL;
+    next_ns = KAP_MIN(KAP_MIN(next_ns, kap_rows_expire_at(ts)), first ? first->wake_ns : INT64_MAX);
+    if (decides)
+        next_ns = KAP_MIN(next_ns, kap_groups_get_deadline(ts));
+    if (table->listed)
+        next_ns = KAP_MIN(next_ns, wall_ns + KAP_S);
+    if (table->leads && table->by_alert.n > table->nended && (ts->opts.silences || ts->schedules.steps))
+        next_ns = KAP_MIN(next_ns, wall_ns + LOOK_NS);
+    if (decides && (table->topics_changed || table->inhibition_changed))
+        next_ns = wall_ns;
+    kap_unlock(&ts->lock);
+    return next_ns == INT64_MAX ? INT64_MAX : KAP_MAX(next_ns - wall_ns, 0);
+}

@@ -1,0 +1,182 @@
+#include "api/console/action_page.h"
+
+#include "base/base64.h"
+#include "base/mem.h"
+#include "base/html.h"
+#include "base/percent.h"
+
+#include <openssl/sha.h>
+#include <pthread.h>
+
+/* The colours of web/src/style.css. Controls are large enough for a thumb. */
+static const char style[] =
+    ":root{color-scheme:light dark;--paper:#fff;--line:#7d8590;--ink:#14171b;--ink-2:#545c67;--CRITICAL:#b3261e;"
+    "--WARNING:#7a5100;--INFO:#1f559f;--OK:#545c67}"
+    "@media(prefers-color-scheme:dark){:root{--paper:#14171b;--line:#7a838f;--ink:#e9ebee;--ink-2:#a7aeb8;"
+    "--CRITICAL:#ff9285;--WARNING:#ffd166;--INFO:#93bdfc;--OK:#a7aeb8}}"
+    "body{font:1.0625rem/1.5 system-ui,sans-serif;margin:0 auto;max-width:34rem;padding:1rem;background:var(--paper);"
+    "color:var(--ink);overflow-wrap:anywhere}"
+    "h1{font-size:1.5rem;line-height:1.25;margin:.25rem 0}"
+    ".CRITICAL{color:var(--CRITICAL)}.WARNING{color:var(--WARNING)}.INFO{color:var(--INFO)}.OK{color:var(--OK)}"
+    "form{display:grid;gap:.75rem;margin:1.5rem 0}label{color:var(--ink-2)}"
+    "input,button{box-sizing:border-box;width:100%;min-height:3rem;font:inherit;border:1px solid var(--line);"
+    "border-radius:.375rem;padding:0 .75rem;background:var(--paper);color:var(--ink)}"
+    "button:disabled{border-style:dashed;color:var(--ink-2);cursor:default}"
+    "button{font-weight:600;cursor:pointer}.main{background:var(--ink);color:var(--paper)}a{color:inherit}";
+
+static const struct {
+    const char *name, *label;
+} actions[] = {
+    [ANSWER_NONE] = { "", "" },
+    [ANSWER_TAKE] = { "take", "Acknowledge" },
+    [ANSWER_SILENCE] = { "silence", "Silence 2 h" },
+    [ANSWER_RELEASE] = { "release", "Unacknowledge" },
+    [ANSWER_END_SILENCE] = { "end-silence", "End the silence" },
+};
+
+enum answer_action answer_action_of(struct kap_str name)
+{
+    enum answer_action a = ANSWER_END_SILENCE;
+    while (a > ANSWER_NONE && !kap_str_is(name, actions[a].name))
+        a--;
+    return a;
+}
+
+/* --- the policy --- */
+
+static char *policy;
+
+static void make_policy(void)
+{
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    SHA256((const unsigned char *)style, strlen(style), digest);
+    kap_buf_adds(&text, "default-src 'none'; style-src 'sha256-");
+    kap_base64(&text, kap_strn((const char *)digest, sizeof digest));
+    kap_buf_adds(&text, "'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'");
+    policy = kap_buf_take(&text);
+}
+
+const char *answer_page_policy(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, make_policy);
+    return policy;
+}
+
+/* --- the page --- */
+
+static void begin(struct kap_buf *out, struct kap_str title)
+{
+    kap_buf_adds(out, "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
+                      "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
+                      "<meta name=\"robots\" content=\"noindex\">\n<title>");
+    kap_html_text(out, title);
+    kap_buf_addf(out, " \xc2\xb7 Kapacitor</title>\n<style>%s</style>\n</head>\n<body>\n<main>\n", style);
+}
+
+static void end(struct kap_buf *out)
+{
+    kap_buf_adds(out, "</main>\n</body>\n</html>\n");
+}
+
+void answer_sentence(const struct answer_view *v, struct kap_buf *out)
+{
+    const bool silenced = v->silenced || v->state == KAP_ALERT_SILENCED;
+    if (v->state == KAP_ALERT_ENDED)
+        kap_buf_adds(out, "it is OK again");
+    else if (v->by.n)
+        kap_buf_addf(out, "acknowledged by %.*s%s", KAP_STR_ARG(v->by), silenced ? ", and it is silenced" : "");
+    else
+        kap_buf_adds(out, silenced ? "it is silenced" : "not acknowledged");
+}
+
+static void add_state(const struct answer_view *v, struct kap_buf *out)
+{
+    static const char *const levels[] = { "OK", "Info", "Warning", "Critical" };
+    KAP_AUTO_BUF struct kap_buf sentence = { 0 };
+    const enum kap_level level = v->state == KAP_ALERT_ENDED ? KAP_LEVEL_OK : v->level;
+    answer_sentence(v, &sentence);
+    kap_buf_addf(out, "<p><b class=\"%s\">%s</b> for ", kap_level_name(level), levels[level]);
+    kap_html_span(out, v->now_ns - v->since_ns);
+    kap_buf_adds(out, ", ");
+    kap_html_text(out, kap_buf_str(&sentence));
+    kap_buf_adds(out, ".</p>\n");
+}
+
+static void add_button(enum answer_action a, const char *label, bool main, struct kap_buf *out)
+{
+    kap_buf_addf(out, "<button%s name=\"do\" value=\"%s\">%s</button>\n", main ? " class=\"main\"" : "",
+                 actions[a].name, label ? label : actions[a].label);
+}
+
+static void add_name(const struct answer_view *v, struct kap_str name, struct kap_buf *out)
+{
+    if (v->person.n) {
+        kap_buf_adds(out, "<p>You answer as <b>");
+        kap_html_text(out, name);
+        kap_buf_adds(out, "</b>.</p>\n");
+        return;
+    }
+    kap_buf_adds(out, "<label>Your name, for the others\n<input name=\"by\" required maxlength=\"100\" "
+                      "autocomplete=\"name\" value=\"");
+    kap_html_text(out, name);
+    kap_buf_adds(out, "\"></label>\n");
+}
+
+static void add_form(const struct answer_view *v, enum answer_action first, struct kap_str name, struct kap_buf *out)
+{
+    const enum answer_action silence = v->silenced ? ANSWER_END_SILENCE : ANSWER_SILENCE;
+    kap_buf_addf(out, "<form method=\"post\">\n<input type=\"hidden\" name=\"seen\" value=\"%u.%u\">\n",
+                 v->answers.taken, v->answers.silenced);
+    if (v->with_incident)
+        kap_buf_adds(
+            out,
+            "<p>An acknowledgement applies to all alerts of its incident, also to those that join it later.</p>\n");
+    add_name(v, name, out);
+    if (first == ANSWER_SILENCE)
+        add_button(silence, NULL, true, out);
+    if (v->by.n && kap_str_eq(v->by, name)) /* The button keeps its place, so a second tap hits no other one. */
+        kap_buf_adds(out, "<button disabled>Acknowledged by you</button>\n");
+    else
+        add_button(ANSWER_TAKE, v->by.n ? "Take over" : NULL, first != ANSWER_SILENCE, out);
+    if (v->by.n)
+        add_button(ANSWER_RELEASE, NULL, false, out);
+    if (first != ANSWER_SILENCE)
+        add_button(silence, NULL, false, out);
+    kap_buf_adds(out, "</form>\n");
+}
+
+void answer_page(const struct answer_view *v, enum answer_action first, struct kap_str name, const char *outcome,
+                 struct kap_buf *out)
+{
+    begin(out, v->id);
+    if (outcome) {
+        kap_buf_adds(out, "<p role=\"status\"><b>");
+        kap_html_text(out, kap_str(outcome));
+        kap_buf_adds(out, "</b></p>\n");
+    }
+    kap_buf_adds(out, "<h1>");
+    kap_html_text(out, v->id);
+    kap_buf_adds(out, "</h1>\n<p>");
+    kap_html_text(out, v->message);
+    kap_buf_adds(out, "</p>\n");
+    add_state(v, out);
+    if (v->state != KAP_ALERT_ENDED)
+        add_form(v, first, name, out);
+    kap_buf_adds(out, "<p><a href=\"../alerts/");
+    kap_url_escape_part(out, v->topic);
+    kap_buf_addc(out, '/');
+    kap_url_escape_part(out, v->id);
+    kap_buf_adds(out, "\">Open it on the console</a></p>\n");
+    end(out);
+}
+
+void answer_page_ended(struct kap_buf *out)
+{
+    begin(out, KAP_STR("The link has ended"));
+    kap_buf_adds(out,
+                 "<h1>This link has ended</h1>\n<p>Links in notifications are valid for 7 days, and for an hour after "
+                 "their alert is OK.</p>\n<p><a href=\"../\">All alerts</a></p>\n");
+    end(out);
+}

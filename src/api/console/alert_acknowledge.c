@@ -1,0 +1,577 @@
+/* /alerts/take and /alerts/release: a user takes alerts ("I'm on it"), or releases them. Taken alerts have a
+ * silence of the kind "on-it" with the user's name. /alerts/end and /alerts/escalate name alerts in the same way. */
+#include "api/console/alert_acknowledge.h"
+
+#include "api/console/alert_incident.h"
+#include "api/v1/resource.h"
+
+#include "base/actor.h"
+#include "cluster/alerts/alerts_api.h"
+#include "oncall/oncall.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/json_member.h"
+#include "base/lock.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/uuid.h"
+#include "config/definitions/silences.h"
+#include "api/console/routes.h"
+
+#include <jansson.h>
+#include <openssl/evp.h>
+
+enum { NOTE_MAX = 4000 }; /* bytes */
+
+/* one of two who take it at the same moment is second */
+static kap_mutex taking = KAP_MUTEX("console/alert_take");
+
+struct targets {
+    const struct kap_api *api;
+    struct kap_request *rq;
+    json_t *alerts;                /* as silences have them: an entry for each topic */
+    size_t n;                      /* alerts */
+    int64_t open_ns;               /* since when the latest of them is not OK */
+    struct kap_silence_alert like; /* has the flags of the entries */
+    int64_t expires_ns;            /* of the acknowledgement; 0: it does not expire */
+    /* Called for each alert, if it is set. False: the alert does not count. */
+    bool (*act)(const struct targets *t, const struct kap_listed_alert *a);
+    struct kap_str by;
+};
+
+/* --- which alerts --- */
+
+static json_t *text(struct kap_str s)
+{
+    return json_stringn(s.p, s.n);
+}
+
+static void add_target(struct targets *t, const struct kap_listed_alert *a)
+{
+    if (t->act && !t->act(t, a))
+        return;
+    if (t->act)
+        kap_actor_note_subject("alert", kap_sym_str(a->topics[0]), a->id);
+    kap_listed_alert_name(a, t->like, t->alerts);
+    if (a->former_topic) { /* an acknowledgement that is released or replaced may name it */
+        struct kap_listed_alert former = *a;
+        former.topics[0] = a->former_topic;
+        former.ntopics = 1;
+        kap_listed_alert_name(&former, t->like, t->alerts);
+    }
+    t->n++;
+    t->open_ns = KAP_MAX(t->open_ns, a->open_ns);
+}
+
+/* What is given, by topic and ID. False: answered. */
+static bool add_named(struct targets *t, struct kap_listing *listing, const json_t *list, bool must_be_open)
+{
+    const json_t *v;
+    size_t i;
+    if (!json_is_array(list) || json_array_size(list) == 0) {
+        kap_reply_error(
+            t->rq, 400,
+            "\"alerts\" must be a list of {\"topic\": .., \"id\": ..}, \"incident\" the ID of one, or \"fold\" "
+            "the key of a row");
+        return false;
+    }
+    KAP_AUTO_FREE const struct kap_listed_alert **open = KAP_ARRAY(const struct kap_listed_alert *,
+                                                                   json_array_size(list));
+    size_t n = 0;
+    json_array_foreach(list, i, v)
+    {
+        const struct kap_str topic = kap_json_get_str(v, "topic"), id = kap_json_get_str(v, "id");
+        const struct kap_listed_alert *a = kap_listing_find(listing, topic, id);
+        if (a && !a->ended_ns) {
+            open[n++] = a;
+        } else if (must_be_open) {
+            kap_reply_error(t->rq, 404, "there is no open alert \"%.*s\" in topic \"%.*s\"", KAP_STR_ARG(id),
+                            KAP_STR_ARG(topic));
+            return false;
+        }
+    }
+    for (i = 0; i < n; i++)
+        add_target(t, open[i]);
+    return true;
+}
+
+/* The alerts of a folded row, as a list with the same filter, state and level shows it. */
+static enum kap_status add_row(struct targets *t, struct alert_selection *s, const json_t *body, struct kap_str fold,
+                               struct kap_error *err)
+{
+    const struct kap_str taken_by = kap_json_get_str(body, "taken-by");
+    size_t n = 0;
+    for (size_t i = 0; i < s->n; i++)
+        if (taken_by.n == 0 || kap_str_eq(s->items[i].by, taken_by))
+            s->items[n++] = s->items[i];
+    s->n = n;
+    t->like.covers_incident = alert_is_incident(fold) || kap_json_get_str(body, "incident").n;
+    if (t->like.covers_incident)
+        KAP_TRY(alert_incident_only(s, fold, err));
+    else
+        KAP_TRY(alert_fold_row(fold, s->items, &s->n, s->arena, err));
+    alert_unlock_incidents(s); /* commands take the lock of the alerts, which comes first */
+    for (size_t i = 0; i < s->n; i++)
+        if (!s->items[i].a->ended_ns)
+            add_target(t, s->items[i].a);
+    return KAP_OK;
+}
+
+static bool end(const struct targets *t, const struct kap_listed_alert *a)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, t->by, &command);
+    kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
+    return true;
+}
+
+static void count_step(void *ctx, const struct kap_next_step *s)
+{
+    *(size_t *)ctx += s->step > 0;
+}
+
+static bool escalate(const struct targets *t, const struct kap_listed_alert *a)
+{
+    bool has_steps = false;
+    for (size_t i = 0; i < a->nescalations; i++) {
+        KAP_AUTO_BUF struct kap_buf command = { 0 };
+        size_t n = 0;
+        kap_topics_each_next_step(t->api->topics, &a->escalations[i], count_step, &n);
+        kap_command_escalate(a->id, &a->escalations[i], &command);
+        if (n)
+            kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
+        has_steps |= n > 0;
+    }
+    return has_steps;
+}
+
+/* False: answered. */
+static bool find_targets(struct targets *t, const json_t *body, bool must_be_open)
+{
+    const struct kap_str incident = kap_json_get_str(body, "incident"),
+                         fold = incident.n ? incident : kap_json_get_str(body, "fold"),
+                         state = kap_json_get_str(body, "state");
+    const struct kap_alert_query q = { .filter = kap_json_get_str(body, "filter"),
+                                       .state = state.n ? state : KAP_STR("free,taken,silenced"),
+                                       .level = kap_json_get_str(body, "level"),
+                                       .fold = fold };
+    struct alert_selection s;
+    struct kap_error err;
+    if (alert_select(t->api, fold.n ? &q : NULL, kap_request_arena(t->rq), &s, &err) != KAP_OK) {
+        kap_reply_failure(t->rq, err.status, &err);
+        return false;
+    }
+    bool good = true;
+    if (fold.n && add_row(t, &s, body, fold, &err) != KAP_OK) {
+        kap_reply_failure(t->rq, err.status, &err);
+        good = false;
+    } else if (!fold.n) {
+        good = add_named(t, s.listing, json_object_get(body, "alerts"), must_be_open);
+    }
+    alert_select_done(&s);
+    if (good && t->n == 0 && must_be_open) {
+        kap_reply_error(t->rq, 404,
+                        t->act == escalate ? "none of these alerts has a further step"
+                                           : "none of these alerts is open");
+        good = false;
+    }
+    return good;
+}
+
+static void find_acknowledgement(const struct targets *t, const json_t *entry,
+                                 void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
+                                 void *ctx)
+{
+    const struct kap_row_name row = { kap_json_get_str(entry, "topic"), kap_json_get_str(entry, "event") };
+    struct kap_alert_timestamps marks;
+    (void)kap_topics_alert_timestamps(t->api->topics, row, &marks);
+    (void)kap_silences_taken(kap_stored_silences_registry(t->api->silences), row.topic, row.id, &marks,
+                             kap_clock_wall(t->api->clock), fn, ctx);
+}
+
+/* Another user was faster. */
+struct rival {
+    struct kap_request *rq;
+    struct kap_str by; /* who asks */
+    bool found;
+};
+
+static void note_rival(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct rival *r = ctx;
+    if (r->found || kap_str_eq(s->author, r->by))
+        return;
+    r->found = true;
+    kap_reply_error(r->rq, 409, "%.*s is on \"%.*s\" already", KAP_STR_ARG(s->author), KAP_STR_ARG(a->event));
+}
+
+/* False: answered. */
+static bool are_free(const struct targets *t, struct kap_str by)
+{
+    struct rival r = { .rq = t->rq, .by = by };
+    json_t *v;
+    size_t i;
+    json_array_foreach(t->alerts, i, v)
+    {
+        find_acknowledgement(t, v, note_rival, &r);
+    }
+    return !r.found;
+}
+
+/* --- letting go --- */
+
+struct release {
+    struct kap_map *alerts; /* "topic\nevent" */
+    json_t *changed;        /* silences with what is left of them */
+};
+
+static struct kap_str key_of(struct kap_buf *b, struct kap_str topic, struct kap_str event)
+{
+    kap_buf_reset(b);
+    kap_buf_add(b, topic);
+    kap_buf_addc(b, '\n');
+    kap_buf_add(b, event);
+    return kap_buf_str(b);
+}
+
+static void take_out(void *ctx, const struct kap_silence *s)
+{
+    struct release *r = ctx;
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct kap_json_tree tree;
+    struct kap_json j;
+    size_t gone = 0;
+    for (size_t i = 0; i < s->nalerts && s->is_on_it; i++)
+        gone += kap_map_get(r->alerts, key_of(&key, s->alerts[i].topic, s->alerts[i].event)) != NULL;
+    if (gone == 0)
+        return;
+    kap_json_tree_init(&j, &tree);
+    kap_silence_json(s, &j);
+    json_t *silence = kap_json_tree_done(&j), *alerts = json_object_get(silence, "alerts");
+    for (size_t i = s->nalerts; i-- > 0;)
+        if (kap_map_get(r->alerts, key_of(&key, s->alerts[i].topic, s->alerts[i].event)))
+            json_array_remove(alerts, i);
+    json_array_append_new(r->changed, silence);
+}
+
+static enum kap_status put(const struct kap_api *api, const json_t *json, struct kap_json *shown, struct kap_error *err)
+{
+    struct kap_silence s;
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    KAP_TRY(kap_silence_read(json, now_ns, &s, err));
+    if (shown)
+        kap_silence_json(&s, shown);
+    return kap_stored_silences_put(api->silences, &s, now_ns, err);
+}
+
+/* The alerts are not taken any more. */
+static enum kap_status release(const struct targets *t, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct release r = { .alerts = kap_map_new(), .changed = json_array() };
+    enum kap_status st = KAP_OK;
+    json_t *v;
+    size_t i;
+    json_array_foreach(t->alerts, i, v)
+    {
+        (void)kap_map_put(r.alerts, key_of(&key, kap_json_get_str(v, "topic"), kap_json_get_str(v, "event")), v);
+    }
+    kap_silences_each(kap_stored_silences_registry(t->api->silences), take_out, &r);
+    json_array_foreach(r.changed, i, v)
+    {
+        if (st != KAP_OK)
+            break;
+        st = json_array_size(json_object_get(v, "alerts"))
+                 ? put(t->api, v, NULL, err)
+                 : kap_stored_silences_drop(t->api->silences, kap_json_get_str(v, "id"), err);
+        if (st == KAP_ENOTFOUND) /* another request was faster */
+            st = KAP_OK;
+    }
+    json_decref(r.changed);
+    kap_map_free(r.alerts);
+    return st;
+}
+
+/* --- the calls --- */
+
+/* NULL: answered. */
+static json_t *read_body(struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    if (json_is_object(json))
+        return json;
+    KAP_AUTO_BUF struct kap_buf problem = { 0 };
+    if (json)
+        kap_buf_adds(&problem, "an object is wanted");
+    else
+        kap_json_problem(body, &problem);
+    json_decref(json);
+    kap_reply_error(rq, 400, "invalid json: %s", problem.p);
+    return NULL;
+}
+
+/* The user who is logged in, else the name in the request. False: answered. */
+static bool read_name(struct kap_request *rq, const json_t *body, struct kap_str *ret)
+{
+    const struct kap_str user = kap_request_user(rq), by = kap_str_trim(kap_json_get_str(body, "by"));
+    *ret = by.n ? by : user;
+    if (ret->n && (user.n == 0 || kap_request_is_admin(rq) || kap_str_eq(by.n ? by : user, user)))
+        return true;
+    if (ret->n)
+        kap_reply_error(rq, 403, "you are %.*s: only an admin takes alerts for others", KAP_STR_ARG(user));
+    else
+        kap_reply_error(rq, 400, "\"by\" is missing: who is on it?");
+    return false;
+}
+
+/* Who asks again, as the answer was lost or another member answers by now, has the same silence, not a second one. */
+static void name_it(const struct targets *t, struct kap_str by, const json_t *alerts, kap_uuid ret)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    struct kap_random r;
+    uint64_t seed;
+    json_t *v;
+    size_t i;
+    kap_buf_addf(&text, "%lld %zu:", (long long)t->open_ns, by.n);
+    kap_buf_add(&text, by);
+    json_array_foreach(alerts, i, v)
+    {
+        const struct kap_str topic = kap_json_get_str(v, "topic"), event = kap_json_get_str(v, "event");
+        kap_buf_addf(&text, "%zu %zu:", topic.n, event.n);
+        kap_buf_add(&text, topic);
+        kap_buf_add(&text, event);
+    }
+    EVP_Digest(text.p, text.n, digest, NULL, EVP_sha256(), NULL);
+    memcpy(&seed, digest, sizeof seed);
+    kap_random_seed(&r, seed);
+    kap_uuid_random(&r, ret);
+}
+
+struct since {
+    struct kap_str by;
+    int64_t time_ns; /* 0: they are not on it */
+};
+
+static void note_since(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct since *since = ctx;
+    if (kap_str_eq(s->author, since->by))
+        since->time_ns = s->created_ns;
+}
+
+/* A user who adds a note keeps the time when the alert was taken. */
+static int64_t since_when(const struct targets *t, struct kap_str by, const json_t *alerts)
+{
+    const json_t *first = json_array_get(alerts, 0);
+    const int64_t now_ns = kap_clock_wall(t->api->clock);
+    struct since since = { .by = by };
+    find_acknowledgement(t, first, note_since, &since);
+    return since.time_ns ? since.time_ns : now_ns;
+}
+
+static json_t *silence_of(const struct targets *t, struct kap_str by, struct kap_str note, size_t from, size_t to)
+{
+    json_t *silence = json_object(), *some = json_array();
+    KAP_AUTO_BUF struct kap_buf created = { 0 };
+    kap_uuid id;
+    for (size_t i = from; i < to; i++)
+        json_array_append(some, json_array_get(t->alerts, i));
+    name_it(t, by, some, id);
+    kap_time_rfc3339nano(&created, since_when(t, by, some));
+    json_object_set_new(silence, "id", json_string(id));
+    json_object_set_new(silence, "created", text(kap_buf_str(&created)));
+    json_object_set_new(silence, "kind", json_string("on-it"));
+    json_object_set_new(silence, "until", json_string("ok"));
+    json_object_set_new(silence, "author", text(by));
+    json_object_set_new(silence, "comment", text(note));
+    json_object_set_new(silence, "alerts", some);
+    if (t->expires_ns) {
+        KAP_AUTO_BUF struct kap_buf expires = { 0 };
+        kap_time_rfc3339nano(&expires, t->expires_ns);
+        json_object_set_new(silence, "expires", text(kap_buf_str(&expires)));
+    }
+    return silence;
+}
+
+static enum kap_status take_all(const struct targets *t, struct kap_str by, struct kap_str note, struct kap_json *j,
+                                struct kap_error *err)
+{
+    const size_t n = json_array_size(t->alerts);
+    json_t *silences = json_array(), *v;
+    size_t i;
+    for (size_t from = 0; from < n; from += KAP_SILENCE_ALERTS)
+        json_array_append_new(silences, silence_of(t, by, note, from, KAP_MIN(n, from + KAP_SILENCE_ALERTS)));
+    enum kap_status st = release(t, err);
+    json_array_foreach(silences, i, v)
+    {
+        if (st == KAP_OK)
+            st = put(t->api, v, j, err);
+    }
+    json_decref(silences);
+    return st;
+}
+
+static void skip_contact(void *ctx, struct kap_str contact)
+{
+}
+
+/* The person to whom the alerts are handed over, else the user who takes them. False: answered. */
+static bool read_taker(struct targets *t, const json_t *body, struct kap_str *ret)
+{
+    *ret = kap_str_trim(kap_json_get_str(body, "to"));
+    t->like.notifies = ret->n > 0;
+    if (ret->n == 0)
+        return read_name(t->rq, body, ret);
+    if (t->api->oncall && kap_oncall_contacts(t->api->oncall, *ret, skip_contact, NULL))
+        return true;
+    kap_reply_error(t->rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(*ret));
+    return false;
+}
+
+/* False: answered. */
+static bool read_expiry(struct targets *t, const json_t *body)
+{
+    int64_t for_ns;
+    if (!json_object_get(body, "for"))
+        return true;
+    if (kap_duration_parse_influx(kap_json_get_str(body, "for"), &for_ns, NULL) == KAP_OK && for_ns > 0 &&
+        !__builtin_add_overflow(kap_clock_wall(t->api->clock), for_ns, &t->expires_ns))
+        return true;
+    kap_reply_error(t->rq, 400, "\"for\" must be a duration like \"2h\"");
+    return false;
+}
+
+static void take(void *ctx, struct kap_request *rq)
+{
+    struct targets t = { .api = ctx, .rq = rq, .alerts = json_array() };
+    json_t *body = read_body(rq);
+    struct kap_str by, note;
+    struct kap_error err;
+    kap_lock(&taking);
+    if (body && read_taker(&t, body, &by) && read_expiry(&t, body) && find_targets(&t, body, true) &&
+        (!json_is_true(json_object_get(body, "if-free")) || are_free(&t, by))) {
+        note = kap_json_get_str(body, "note");
+        KAP_AUTO_BUF struct kap_buf shown = { 0 };
+        struct kap_json j;
+        kap_json_init(&j, &shown, true);
+        kap_json_object(&j);
+        kap_json_key(&j, "silences");
+        kap_json_array(&j);
+        if (note.n > NOTE_MAX) {
+            kap_reply_error(rq, 400, "\"note\" is too long: at most %d bytes", NOTE_MAX);
+        } else if (take_all(&t, by, note, &j, &err) != KAP_OK) {
+            kap_reply_failure(rq, err.status, &err);
+        } else {
+            kap_json_array_end(&j);
+            kap_json_member_u64(&j, "alerts", t.n);
+            kap_json_object_end(&j);
+            kap_buf_add(kap_request_out(rq), kap_buf_str(&shown));
+            kap_reply_body(rq, 200, NULL);
+        }
+    }
+    kap_unlock(&taking);
+    json_decref(body);
+    json_decref(t.alerts);
+}
+
+static void let_go(void *ctx, struct kap_request *rq)
+{
+    struct targets t = { .api = ctx, .rq = rq, .alerts = json_array() };
+    json_t *body = read_body(rq);
+    struct kap_error err;
+    if (body && find_targets(&t, body, false)) {
+        if (release(&t, &err) == KAP_OK)
+            kap_reply(rq, 204);
+        else
+            kap_reply_failure(rq, err.status, &err);
+    }
+    json_decref(body);
+    json_decref(t.alerts);
+}
+
+static void command(struct targets t)
+{
+    json_t *body = read_body(t.rq);
+    t.alerts = json_array();
+    t.by = kap_request_user(t.rq).n ? kap_request_user(t.rq) : kap_str_trim(kap_json_get_str(body, "by"));
+    if (body && find_targets(&t, body, true)) {
+        const bool is_done = kap_alerts_await_commands(t.api->alerts);
+        struct kap_json j;
+        kap_reply_json(t.rq, &j);
+        kap_json_object(&j);
+        kap_json_member_u64(&j, "alerts", t.n);
+        kap_json_object_end(&j);
+        kap_reply_body(t.rq, is_done ? 200 : 202, NULL);
+    }
+    json_decref(body);
+    json_decref(t.alerts);
+}
+
+static void end_alerts(void *ctx, struct kap_request *rq)
+{
+    command((struct targets){ .api = ctx, .rq = rq, .act = end });
+}
+
+static void escalate_alerts(void *ctx, struct kap_request *rq)
+{
+    command((struct targets){ .api = ctx, .rq = rq, .act = escalate });
+}
+
+/* --- the alert of a link --- */
+
+static void add_member(void *ctx, const struct kap_listed_alert *a)
+{
+    add_target(ctx, a);
+}
+
+static enum kap_status find_one(struct targets *t, struct kap_alert_choice which, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct alert_selection s;
+    KAP_TRY(alert_select(t->api, NULL, arena, &s, err));
+    const struct kap_listed_alert *a = kap_listing_find(s.listing, which.topic, which.id);
+    t->like.covers_incident = which.with_incident;
+    if (a && which.with_incident)
+        alert_each_of_incident(&s, a, add_member, t);
+    else if (a && !a->ended_ns)
+        add_target(t, a);
+    alert_select_done(&s);
+    return t->n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the alert is not open");
+}
+
+enum kap_status kap_alert_take(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
+                               struct kap_str note, struct kap_error *err)
+{
+    struct targets t = { .api = api, .alerts = json_array() };
+    kap_lock(&taking);
+    enum kap_status st = find_one(&t, which, err);
+    if (st == KAP_OK)
+        st = take_all(&t, by, note, NULL, err);
+    kap_unlock(&taking);
+    json_decref(t.alerts);
+    return st;
+}
+
+enum kap_status kap_alert_release(const struct kap_api *api, struct kap_alert_choice which, struct kap_error *err)
+{
+    struct targets t = { .api = api, .alerts = json_array() };
+    enum kap_status st = find_one(&t, which, err);
+    if (st == KAP_OK)
+        st = release(&t, err);
+    json_decref(t.alerts);
+    return st;
+}
+
+const struct kap_route kap_routes_alert_take[] = {
+    { "POST", "/alerts/take", take, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
+      "alerts incident fold filter state level taken-by by to for note if-free" },
+    { "POST", "/alerts/end", end_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
+      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
+    { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0, NULL,
+      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
+    { "POST", "/alerts/release", let_go, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
+      "alerts incident fold filter state level taken-by" },
+    { 0 },
+};

@@ -1,0 +1,158 @@
+/* /alerts/why/TOPIC/EVENT: for each handler of an alert when it was sent the present state, or why not. */
+#include "api/console/alert_explain.h"
+
+#include "api/v1/resource.h"
+#include "api/v1/path_segments.h"
+#include "base/gotime.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "api/console/alert_select.h"
+#include "api/console/routes.h"
+#include "config/definitions/silences.h"
+
+struct answer {
+    const struct kap_api *api;
+    const struct kap_listed_alert *alert;
+    const struct kap_sym *topic; /* the one whose handlers are shown */
+    const struct kap_buf *silences;
+    struct kap_json j;
+};
+
+static void add_silence(void *ctx, const struct kap_silence *s)
+{
+    struct kap_buf *text = ctx;
+    kap_buf_addf(text, "%s%s %.*s", text->n ? ", " : "", s->is_on_it ? "acknowledgement" : "silence",
+                 KAP_STR_ARG(s->id));
+    if (s->author.n)
+        kap_buf_addf(text, " of %.*s", KAP_STR_ARG(s->author));
+    if (s->comment.n)
+        kap_buf_addf(text, " (%.*s)", KAP_STR_ARG(s->comment));
+}
+
+void kap_alert_why_silences(const struct kap_api *api, const struct kap_listed_alert *a, int64_t wall_ns,
+                            struct kap_buf *ret)
+{
+    for (size_t i = 0; api->silences && i < a->ntopics; i++) {
+        const struct kap_event ev = alert_as_event(a, a->topics[i]);
+        kap_silences_holding(kap_stored_silences_registry(api->silences), &ev, a->marks.began_ns ? &a->marks : NULL,
+                             wall_ns, add_silence, ret);
+    }
+}
+
+static const struct kap_listed_result *reported_of(const struct answer *a, struct kap_str handler)
+{
+    for (size_t i = 0; i < a->alert->nresults; i++)
+        if (a->alert->results[i].topic == a->topic && kap_str_eq(kap_sym_str(a->alert->results[i].handler), handler))
+            return &a->alert->results[i];
+    return NULL;
+}
+
+static void add_reason(const struct kap_topic_receiver *r, struct kap_str silences, struct kap_buf *ret)
+{
+    static const char *const reasons[] = {
+        [KAP_UNSENT_NO_REASON] = "nothing was sent since the level changed: the handler knows this state",
+        [KAP_UNSENT_DISABLED] = "disable-handlers contains its kind",
+        [KAP_UNSENT_HOURS] = "outside the hours of the handler",
+        [KAP_UNSENT_TURN] = "it is not this contact's turn",
+        [KAP_UNSENT_STOPPED] = "its task is disabled or deleted",
+        [KAP_UNSENT_REFUSED] = "the endpoint has refused it: see the dead letters",
+    };
+    if (r->reason == KAP_UNSENT_MATCH || r->reason == KAP_UNSENT_INHIBITED)
+        kap_buf_adds(ret, r->mismatch);
+    else if ((r->reason == KAP_UNSENT_NO_REASON || r->reason == KAP_UNSENT_TURN) && silences.n)
+        kap_buf_add(ret, silences);
+    else
+        kap_buf_adds(ret, reasons[r->reason]);
+}
+
+void kap_alert_why_receiver(struct kap_json *j, struct kap_str topic, const struct kap_topic_receiver *r,
+                            const struct kap_alert_notified *notified, struct kap_str silences)
+{
+    KAP_AUTO_BUF struct kap_buf reason = { 0 };
+    kap_json_object(j);
+    kap_json_member_str(j, "topic", topic);
+    kap_json_member_str(j, "handler", r->id);
+    kap_json_member_str(j, "kind", kap_str(r->kind));
+    kap_json_member_str(j, "result", notified ? notified->result : KAP_STR("not sent"));
+    if (notified) {
+        kap_json_member_str(j, "time", notified->time);
+    } else {
+        add_reason(r, silences, &reason);
+        kap_json_member_str(j, "reason", kap_buf_str(&reason));
+    }
+    kap_json_object_end(j);
+}
+
+static void show_receiver(void *ctx, const struct kap_topic_receiver *r)
+{
+    static const char *const results[] = {
+        [KAP_RESULT_SENT] = "sent", [KAP_RESULT_RETRYING] = "retrying", [KAP_RESULT_REFUSED] = "refused"
+    };
+    struct answer *a = ctx;
+    const struct kap_listed_result *told = reported_of(a, r->id);
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    if (told)
+        kap_time_rfc3339nano(&time, told->time_ns);
+    const struct kap_alert_notified notified = { kap_str(told ? results[told->result] : ""), kap_buf_str(&time) };
+    kap_alert_why_receiver(&a->j, kap_sym_str(a->topic), r, told ? &notified : NULL, kap_buf_str(a->silences));
+}
+
+static void show(struct kap_request *rq, const struct kap_api *api, const struct kap_listed_alert *alert,
+                 int64_t now_ns)
+{
+    KAP_AUTO_BUF struct kap_buf silences = { 0 };
+    struct answer a = { .api = api, .alert = alert, .silences = &silences };
+    kap_alert_why_silences(api, alert, now_ns, &silences);
+    kap_reply_json(rq, &a.j);
+    kap_json_object(&a.j);
+    kap_json_member_str(&a.j, "id", alert->id);
+    kap_json_member_cstr(&a.j, "level", kap_level_name(alert->level));
+    kap_json_member_time(&a.j, "level-since", alert->level_ns);
+    if (silences.n)
+        kap_json_member_str(&a.j, "held-by", kap_buf_str(&silences));
+    kap_json_key(&a.j, "receivers");
+    kap_json_array(&a.j);
+    for (size_t i = 0; i < alert->ntopics; i++) {
+        a.topic = alert->topics[i];
+        kap_topics_each_receiver(api->topics, kap_sym_str(a.topic), alert->id, show_receiver, &a);
+    }
+    kap_json_array_end(&a.j);
+    kap_json_object_end(&a.j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void why(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_str raw = kap_raw_tail(rq);
+    const struct kap_str topic = kap_cut_segment(rq, &raw, NULL), id = kap_unescaped(rq, raw);
+    const struct kap_str at = kap_request_query(rq, "at");
+    struct alert_selection s;
+    struct kap_error err;
+    int64_t at_ns;
+    if (at.n) {
+        if (kap_time_parse_rfc3339(at, &at_ns, &err) == KAP_OK)
+            kap_alert_why_past(api, rq, topic, id, at_ns);
+        else
+            kap_reply_error(rq, 400, "at: %s", err.msg);
+        return;
+    }
+    if (alert_select(api, NULL, kap_request_arena(rq), &s, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    const struct kap_listed_alert *a = kap_listing_find(s.listing, topic, id);
+    if (a)
+        show(rq, api, a, s.now_ns);
+    else
+        kap_reply_error(rq, 404,
+                        "no alert \"%.*s\" in topic \"%.*s\" is open or ended within the last hour: "
+                        "add the time",
+                        KAP_STR_ARG(id), KAP_STR_ARG(topic));
+    alert_select_done(&s);
+}
+
+const struct kap_route kap_routes_alert_why[] = {
+    { "GET", "/alerts/why/", why, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "at limit" },
+    { 0 },
+};

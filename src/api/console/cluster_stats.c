@@ -1,0 +1,388 @@
+/* /cluster/figures: what each member does, all of them in one answer. /cluster/log: what happened in the cluster. */
+#include "api/v1/fan_out.h"
+#include "api/console/alert_select.h"
+#include "api/v1/merged_list.h"
+#include "api/v1/problems.h"
+#include "api/v1/process.h"
+#include "api/v1/resource.h"
+#include "api/v1/stats.h"
+
+#include "alerts/state/topics.h"
+#include "base/duration.h"
+#include "base/json_member.h"
+#include "base/lock.h"
+#include "base/mem.h"
+#include "base/version.h"
+#include "cluster/alerts/alerts_api.h"
+#include "cluster/membership/cluster_api.h"
+#include "cluster/membership/peers.h"
+#include "history/history.h"
+#include "history/point_rate.h"
+#include "stream/engine/engine.h"
+#include "tasks/task.h"
+#include "api/console/routes.h"
+
+#include <jansson.h>
+
+enum { NAMED = 3 };
+
+/* --- this member --- */
+
+/* Rates cover the time since the previous request, a second at least. */
+struct rates {
+    int64_t at_ns, points;
+    double cpu_s, points_a_second, cpu;
+};
+
+static struct rates rates_now(const struct kap_api *api, int64_t points, double cpu_s)
+{
+    static kap_mutex lock = KAP_MUTEX("console/figures");
+    static struct rates latest;
+    const int64_t now_ns = kap_clock_mono(api->clock);
+    kap_lock(&lock);
+    if (latest.at_ns == 0) { /* since the start */
+        latest.at_ns = now_ns - (int64_t)(kap_api_uptime_s(api) * (double)KAP_S);
+    }
+    const double span_s = (double)(now_ns - latest.at_ns) / (double)KAP_S;
+    if (span_s >= 1)
+        latest = (struct rates){ now_ns, points, cpu_s, (double)(points - latest.points) / span_s,
+                                 (cpu_s - latest.cpu_s) / span_s };
+    const struct rates ret = latest;
+    kap_unlock(&lock);
+    return ret;
+}
+
+struct counting {
+    const struct kap_api *api;
+    const char *self;
+    int64_t topics, delivering, waiting;
+    json_t *handlers; /* for which something waits */
+};
+
+static void count_topic(void *ctx, const struct kap_topic_stats *t)
+{
+    struct counting *c = ctx;
+    kap_uuid first[1];
+    c->topics++;
+    c->delivering += kap_cluster_list_topic_members(c->api->cluster, t->topic, first, 1) &&
+                     strcmp(first[0], c->self) == 0;
+}
+
+static void count_waiting(void *ctx, const struct kap_stuck_handler *s)
+{
+    struct counting *c = ctx;
+    json_t *handler = json_stringn(s->handler.p, s->handler.n);
+    size_t i = 0;
+    c->waiting += (int64_t)s->waiting;
+    while (i < json_array_size(c->handlers) && !json_equal(json_array_get(c->handlers, i), handler))
+        i++;
+    if (s->waiting && i == json_array_size(c->handlers) && i < NAMED)
+        json_array_append(c->handlers, handler);
+    json_decref(handler);
+}
+
+/* Agents write every ten seconds or every minute: the last minute says more than the moment. Whole numbers are enough for the curve, and
+ * short. */
+static void write_points(const struct kap_api *api, double a_second, struct kap_json *j)
+{
+    double v[KAP_CURVE_POINTS];
+    const size_t n = kap_point_rate_read(api->point_rate, v);
+    kap_json_member_f64(j, "points-per-second", n > 2 ? (v[n - 2] + v[n - 3]) / 2 : a_second);
+    kap_json_key(j, "points-per-second-hour");
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++)
+        kap_json_i64(j, (int64_t)(v[i] + 0.5));
+    kap_json_array_end(j);
+}
+
+static void write_figures(const struct kap_api *api, const char *self, struct kap_json *j)
+{
+    struct kap_engine_stats engine;
+    struct kap_process_stats process;
+    struct counting c = { .api = api, .self = self, .handlers = json_array() };
+    const struct kap_task_counts tasks = kap_tasks_count(api->tasks);
+    KAP_AUTO_BUF struct kap_buf uptime = { 0 };
+    kap_engine_stats(api->engine, &engine);
+    kap_process_stats(&process);
+    const struct rates rates = rates_now(api, engine.points, process.cpu_s);
+    kap_topics_each_stats(api->topics, count_topic, &c);
+    kap_alerts_each_stuck_handler(api->alerts, count_waiting, &c);
+    kap_duration_format_go(&uptime, (int64_t)kap_api_uptime_s(api) * KAP_S);
+    kap_json_key(j, "figures");
+    kap_json_object(j);
+    write_points(api, rates.points_a_second, j);
+    kap_json_member_i64(j, "points", engine.points);
+    kap_json_member_i64(j, "series", (int64_t)engine.series);
+    kap_json_member_i64(j, "tasks", (int64_t)tasks.enabled);
+    kap_json_member_i64(j, "stream-tasks", (int64_t)tasks.streams);
+    kap_json_member_i64(j, "tasks-executing", (int64_t)tasks.executing);
+    kap_json_member_i64(j, "topics", c.topics);
+    kap_json_member_i64(j, "topics-delivering", c.delivering);
+    kap_json_member_i64(j, "deliveries-waiting", c.waiting);
+    kap_json_key(j, "waiting-for");
+    kap_json_array(j);
+    for (size_t i = 0; i < json_array_size(c.handlers); i++)
+        kap_json_cstr(j, json_string_value(json_array_get(c.handlers, i)));
+    kap_json_array_end(j);
+    json_decref(c.handlers);
+    kap_json_member_f64(j, "cpu", rates.cpu);
+    kap_json_member_i64(j, "memory-bytes", process.memory_bytes);
+    kap_json_member_str(j, "uptime", kap_buf_str(&uptime));
+    if (engine.came_ns)
+        kap_json_member_time(j, "last-point", engine.came_ns);
+    kap_json_object_end(j);
+}
+
+/* What others compare with what they see: whom it reaches, and how many alerts are open. */
+static void add_view(const struct kap_api *api, json_t *own)
+{
+    kap_uuid ids[KAP_MEMBERS_MAX];
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_alert_query all = { .filter = KAP_STR("") };
+    const size_t n = kap_peers_list_reachable(api->peers, ids, KAP_MEMBERS_MAX);
+    struct alert_selection s;
+    json_t *reaches = json_array(), *open = json_object();
+    for (size_t i = 0; i < n; i++)
+        json_array_append_new(reaches, json_string(ids[i]));
+    json_object_set_new(own, "reaches", reaches);
+    json_object_set_new(own, "open", open);
+    if (alert_select(api, &all, arena, &s, NULL) != KAP_OK)
+        return;
+    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
+        json_object_set_new(
+            open, kap_level_name((enum kap_level)l),
+            json_integer((json_int_t)s.counts[KAP_ALERT_FREE][l] + (json_int_t)s.counts[KAP_ALERT_TAKEN][l]));
+    alert_select_done(&s);
+}
+
+static json_t *own_figures(const struct kap_api *api, const char *self)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    kap_json_tree_init(&j, &tree);
+    kap_json_object(&j);
+    kap_json_member_str(&j, "name", api->hostname);
+    kap_json_member_cstr(&j, "version", KAP_VERSION);
+    kap_json_member_bool(&j, "answers", true);
+    write_figures(api, self, &j);
+    kap_json_object_end(&j);
+    json_t *own = kap_json_tree_done(&j);
+    kap_problems_set_sentences(own);
+    add_view(api, own);
+    return own;
+}
+
+/* --- all members --- */
+
+struct listing {
+    json_t *members;
+    size_t n;
+};
+
+static void add_member(void *ctx, const struct kap_listed_member *m)
+{
+    const struct listing *l = ctx;
+    json_array_append_new(l->members, json_pack("{s:s%, s:s%, s:s%, s:b, s:b}", "id", m->id.p, m->id.n, "api-address",
+                                                m->api_address.p, m->api_address.n, "status", m->status.p, m->status.n,
+                                                "asked", 0, "answers", 0));
+}
+
+/* NULL: it has not answered. The caller's. */
+static json_t *their_figures(const struct kap_member_responses *all, const char *member)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (strcmp(all->v[i].member, member) == 0)
+            return json_incref(json_array_get(json_object_get(all->v[i].json, "members"), 0));
+    return NULL;
+}
+
+/* When the member went away, by this member's log. */
+struct leaving {
+    const char *member;
+    int64_t at_ns; /* 0: the log does not know yet */
+    bool done;
+};
+
+/* The newest line comes first. Once the member was alive again, older lines are about earlier outages. */
+static bool find_leaving(void *ctx, const struct kap_history_note *n)
+{
+    struct leaving *l = ctx;
+    const bool is_alive = kap_str_is(n->text, "member is alive");
+    if (!is_alive && !kap_str_is(n->text, "member has failed") && !kap_str_is(n->text, "member has left"))
+        return true;
+    json_t *fields = json_loadb(n->fields.p, n->fields.n, 0, NULL);
+    const char *member = json_string_value(json_object_get(fields, "member"));
+    if (member && strcmp(member, l->member) == 0) {
+        l->at_ns = is_alive ? 0 : n->at_ns;
+        l->done = true;
+    }
+    json_decref(fields);
+    return !l->done;
+}
+
+static json_t *away_since(const struct kap_api *api, const char *member)
+{
+    struct leaving l = { .member = member };
+    struct kap_json_tree tree;
+    struct kap_json j;
+    kap_history_read_notes(api->history, find_leaving, &l);
+    kap_json_tree_init(&j, &tree);
+    kap_json_time(&j, l.at_ns ? l.at_ns : kap_clock_wall(api->clock));
+    return kap_json_tree_done(&j);
+}
+
+/* Of one that is away, what it said last: name, version and figures. */
+static void recall(const struct kap_api *api, const char *id, json_t *m, const json_t *figures)
+{
+    static kap_mutex lock = KAP_MUTEX("console/figures");
+    static json_t *known; /* by ID */
+    kap_lock(&lock);
+    if (!known)
+        known = json_object();
+    json_t *k = json_object_get(known, id);
+    if (!k || (figures && json_object_get(k, "away-since"))) {
+        k = json_object();
+        json_object_set_new(known, id, k);
+    }
+    if (figures) {
+        json_object_set_new(k, "name", json_deep_copy(json_object_get(figures, "name")));
+        json_object_set_new(k, "version", json_deep_copy(json_object_get(figures, "version")));
+        json_object_set_new(k, "last", json_deep_copy(json_object_get(figures, "figures")));
+    } else {
+        if (!json_object_get(k, "away-since"))
+            json_object_set_new(k, "away-since", away_since(api, id));
+        json_t *copy = json_deep_copy(k);
+        json_object_update(m, copy);
+        json_decref(copy);
+    }
+    kap_unlock(&lock);
+}
+
+/* How many changes of definitions the others are not known to have. */
+static void add_behind(const struct kap_api *api, json_t *members)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    json_t *m, *known;
+    size_t i, k;
+    kap_json_tree_init(&j, &tree);
+    kap_json_object(&j);
+    kap_cluster_write_status(api->cluster, &j);
+    kap_json_object_end(&j);
+    json_t *status = kap_json_tree_done(&j);
+    json_array_foreach(members, i, m) json_array_foreach(json_object_get(status, "members"), k, known)
+    {
+        json_t *behind = json_object_get(known, "definitions-behind");
+        if (behind && json_equal(json_object_get(known, "id"), json_object_get(m, "id")))
+            json_object_set(m, "definitions-behind", behind);
+    }
+    json_decref(status);
+}
+
+static void show_figures(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    kap_uuid cluster = "", self = "";
+    json_t *answer = json_object(), *members = json_array(), *m;
+    size_t i;
+    kap_cluster_get_ids(api->cluster, cluster, self);
+    if (kap_request_is_inner(rq))
+        json_array_append_new(members, own_figures(api, self));
+    else
+        kap_cluster_each_member(api->cluster, add_member, &(struct listing){ .members = members });
+    KAP_AUTO_RESPONSES struct kap_member_responses others = kap_fan_out(
+        api, rq, KAP_STR(KAP_HTTP_BASE "/cluster/figures"), KAP_STR(""));
+    json_array_foreach(members, i, m)
+    {
+        const char *id = json_string_value(json_object_get(m, "id"));
+        if (!id)
+            break;
+        const bool is_self = strcmp(id, self) == 0;
+        const bool lives = strcmp(json_string_value(json_object_get(m, "status")), "alive") == 0;
+        json_t *figures = is_self ? own_figures(api, self) : lives ? their_figures(&others, id) : NULL;
+        if (!is_self)
+            recall(api, id, m, figures);
+        json_object_update(m, figures);
+        json_object_set_new(m, "asked", json_boolean(is_self));
+        json_decref(figures);
+    }
+    if (!kap_request_is_inner(rq))
+        add_behind(api, members);
+    json_object_set_new(answer, "members", members);
+    kap_reply_tree(rq, answer);
+    json_decref(answer);
+}
+
+/* --- the log --- */
+
+struct notes {
+    struct kap_json j;
+    kap_uuid self;
+    struct kap_str name;
+    size_t n, most;
+    bool only_events;
+};
+
+/* The lines of the log that tell an operator about the members, and not about the protocols. */
+static bool is_event(const struct kap_history_note *n)
+{
+    static const char *const texts[] = {
+        "started",         "member is listed", "member is not listed any more",
+        "member is alive", "member has left",  "this member delivers the cluster's alerts"
+    };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        if (kap_str_is(n->text, texts[i]))
+            return true;
+    return kap_str_is(n->level, "warn") || kap_str_is(n->level, "error");
+}
+
+static bool add_note(void *ctx, const struct kap_history_note *n)
+{
+    struct notes *l = ctx;
+    if (l->only_events && !is_event(n))
+        return true;
+    if (l->n++ >= l->most)
+        return false;
+    kap_json_object(&l->j);
+    kap_json_member_time(&l->j, "time", n->at_ns);
+    kap_json_member_cstr(&l->j, "member", l->self);
+    kap_json_member_str(&l->j, "name", l->name);
+    kap_json_member_str(&l->j, "level", n->level);
+    kap_json_member_str(&l->j, "text", n->text);
+    kap_json_key(&l->j, "fields");
+    kap_json_raw(&l->j, n->fields);
+    kap_json_object_end(&l->j);
+    return true;
+}
+
+static void show_log(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_merged_list g = { .list = "entries", .time = "time" };
+    struct kap_json_tree tree;
+    kap_uuid cluster;
+    if (!kap_merged_list_page(rq, KAP_HISTORY_PAGE, &g))
+        return;
+    struct notes l = { .name = api->hostname, .most = g.offset + g.limit };
+    if (!kap_query_word(rq, "events", "false", "true", &l.only_events))
+        return;
+    kap_cluster_get_ids(api->cluster, cluster, l.self);
+    kap_json_tree_init(&l.j, &tree);
+    kap_json_object(&l.j);
+    kap_json_key(&l.j, "entries");
+    kap_json_array(&l.j);
+    kap_history_read_notes(api->history, add_note, &l);
+    kap_json_array_end(&l.j);
+    kap_json_object_end(&l.j);
+    json_t *answer = kap_json_tree_done(&l.j);
+    kap_merged_list(api, rq, &g, answer);
+    json_object_del(answer, "total");
+    kap_reply_tree(rq, answer);
+    json_decref(answer);
+}
+
+const struct kap_route kap_routes_cluster_stats[] = {
+    { "GET", "/cluster/figures", show_figures, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "GET", "/cluster/log", show_log, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "events offset limit" },
+    { 0 },
+};

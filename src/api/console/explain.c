@@ -1,0 +1,226 @@
+/* /explain/TASK: what a running task is doing, node by node, and why points do not come through.
+ * /trace/TASK: single messages on their way through the nodes, a line of JSON each, for as long as the client listens or the
+ * task runs; `every` follows one of so many, `limit` at most so many in a second. */
+#include "api/v1/proxy.h"
+#include "api/v1/proxy_rpc.h"
+#include "api/v1/resource.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/lock.h"
+#include "base/mem.h"
+#include "cluster/membership/cluster_api.h"
+#include "stream/engine/explain.h"
+#include "stream/engine/trace.h"
+#include "tasks/task.h"
+#include "api/console/explain_warnings.h"
+#include "api/console/routes.h"
+
+#include <jansson.h>
+
+#define MAX_WAITING_BYTES (1 << 20) /* what a slow client misses is left out */
+
+/* The task of the path, where it runs; an empty one: answered. */
+static struct kap_str task_here(const struct kap_api *api, struct kap_request *rq)
+{
+    const struct kap_str id = kap_request_tail(rq);
+    if (id.n == 0)
+        kap_reply_error(rq, 400, "must specify task id on path");
+    else if (!kap_proxy_for_task(api, rq, id))
+        return id;
+    return KAP_STR("");
+}
+
+static void not_running(const struct kap_api *api, struct kap_request *rq, struct kap_str id, enum kap_status st,
+                        const struct kap_error *err)
+{
+    if (st != KAP_ENOTFOUND)
+        kap_reply_failure(rq, st, err);
+    else if (!kap_task_exists(api->tasks, id))
+        kap_reply_error(rq, 404, "no task exists");
+    else
+        kap_reply_error(rq, 409, "the task does not execute: only one that does has something to show");
+}
+
+static bool asks_why(struct kap_request *rq)
+{
+    return kap_request_has_query(rq, "event") || kap_request_has_query(rq, "at") || kap_request_has_query(rq, "node");
+}
+
+/* --- the samples of another member --- */
+
+#define SAMPLED_NS (2 * KAP_HOUR) /* alert nodes have samples of this time */
+#define APART_NS (2 * KAP_MINUTE) /* less is no difference */
+enum { ASKED = 2, MEMBERS = 16 };
+
+/* When the samples of an answer begin; INT64_MAX: it has none. */
+static int64_t known_since(struct kap_str answer)
+{
+    json_t *json = json_loadb(answer.p, answer.n, 0, NULL);
+    const json_t *series = json_object_get(json_object_get(json, "why"), "series");
+    const char *from = json_string_value(json_object_get(series, "from"));
+    int64_t ns;
+    if (!from || kap_time_parse_rfc3339(kap_str(from), &ns, NULL) != KAP_OK)
+        ns = INT64_MAX;
+    json_decref(json);
+    return ns;
+}
+
+/* After a restart this member has few samples: the answer of one that has more takes the place of its own. */
+static void prefer_older_samples(const struct kap_api *api, struct kap_request *rq, struct kap_str task)
+{
+    struct kap_buf *out = kap_request_out(rq);
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    int64_t since_ns = known_since(kap_buf_str(out));
+    kap_uuid members[MEMBERS], cluster, self;
+    if (since_ns < now_ns - SAMPLED_NS + APART_NS || !api->proxy || kap_request_is_inner(rq))
+        return;
+    kap_cluster_get_ids(api->cluster, cluster, self);
+    const size_t n = kap_cluster_list_task_members(api->cluster, task, members, MEMBERS);
+    for (size_t i = 0, asked = 0; i < n && asked < ASKED; i++) {
+        struct kap_api_response a = { 0 };
+        if (strcmp(members[i], self) == 0)
+            continue;
+        asked++;
+        if (kap_proxy_call_member(api->proxy, members[i], rq, &a, NULL) == KAP_OK && a.status == 200 && !a.streams) {
+            const int64_t theirs_ns = known_since(kap_buf_str(&a.body));
+            if (theirs_ns < since_ns && since_ns - theirs_ns > APART_NS) {
+                since_ns = theirs_ns;
+                kap_buf_reset(out);
+                kap_buf_add(out, kap_buf_str(&a.body));
+            }
+        }
+        kap_buf_done(&a.body);
+    }
+}
+
+static void explain(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str id = task_here(api, rq);
+    if (id.n == 0)
+        return;
+    struct kap_json j;
+    struct kap_error err;
+    const struct kap_str at = kap_request_query(rq, "at");
+    struct kap_explain asked = { .node = kap_request_query(rq, "node"),
+                                 .why = { .event = kap_request_query(rq, "event"), .at_ns = INT64_MAX } };
+    if (at.n && kap_time_parse_rfc3339(at, &asked.why.at_ns, &err) != KAP_OK) {
+        kap_reply_error(rq, 400, "at: %s", err.msg);
+        return;
+    }
+    kap_json_init(&j, kap_request_out(rq), true);
+    const enum kap_status st = kap_engine_explain(api->engine, id, asks_why(rq) ? &asked : NULL, kap_explain_warnings,
+                                                  ctx, &j, &err);
+    if (st == KAP_OK && asked.why.event.n)
+        prefer_older_samples(api, rq, id);
+    if (st == KAP_OK)
+        kap_reply_body(rq, 200, NULL);
+    else
+        not_running(api, rq, id, st, &err);
+}
+
+/* --- traces --- */
+
+struct session {
+    struct kap_request *rq;
+    struct kap_engine *engine;
+    struct kap_str task;
+    struct kap_trace *trace;
+    kap_mutex lock; /* of what follows */
+    struct kap_buf waiting;
+    size_t sent; /* of waiting */
+    bool over;
+};
+
+/* On the task's worker: no waiting. */
+static void on_line(void *ctx, struct kap_str line)
+{
+    struct session *s = ctx;
+    kap_lock(&s->lock);
+    if (s->waiting.n - s->sent < MAX_WAITING_BYTES)
+        kap_buf_add(&s->waiting, line);
+    kap_unlock(&s->lock);
+    kap_stream_wake(s->rq);
+}
+
+static void on_end(void *ctx)
+{
+    struct session *s = ctx;
+    kap_lock(&s->lock);
+    s->over = true;
+    kap_unlock(&s->lock);
+    kap_stream_wake(s->rq);
+}
+
+static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
+{
+    struct session *s = ctx;
+    kap_lock(&s->lock);
+    const size_t n = KAP_MIN(s->waiting.n - s->sent, max);
+    const bool end = n == 0 && s->over;
+    if (n > 0)
+        memcpy(buf, s->waiting.p + s->sent, n);
+    s->sent += n;
+    if (s->sent == s->waiting.n) {
+        kap_buf_reset(&s->waiting);
+        s->sent = 0;
+    }
+    kap_unlock(&s->lock);
+    return end ? -1 : (int64_t)n;
+}
+
+static void close_session(void *ctx)
+{
+    struct session *s = ctx;
+    kap_engine_untrace(s->engine, s->task, s->trace);
+    kap_buf_done(&s->waiting);
+    kap_mutex_destroy(&s->lock);
+}
+
+/* A number from 1; the default when it is not given. False: answered. */
+static bool read_count(struct kap_request *rq, const char *name, int64_t usual, int64_t *ret)
+{
+    *ret = usual;
+    if (!kap_query_int(rq, name, ret))
+        return false;
+    if (*ret >= 1 && *ret <= UINT32_MAX)
+        return true;
+    kap_reply_error(rq, 400, "%s must be a number from 1 on", name);
+    return false;
+}
+
+static void trace(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    int64_t every, limit;
+    if (!read_count(rq, "every", 1, &every) || !read_count(rq, "limit", 20, &limit))
+        return;
+    const struct kap_str id = task_here(api, rq);
+    if (id.n == 0)
+        return;
+    struct session *s = KAP_ARENA_NEW(kap_request_arena(rq), struct session);
+    *s = (struct session){ .rq = rq, .engine = api->engine, .task = id };
+    kap_mutex_init(&s->lock, "console/insight");
+    const struct kap_trace_options opt = {
+        .every = (uint32_t)every, .per_second = (uint32_t)limit, .line = on_line, .end = on_end, .ctx = s
+    };
+    struct kap_error err;
+    const enum kap_status st = kap_engine_trace(api->engine, id, &opt, &s->trace, &err);
+    if (st != KAP_OK) {
+        kap_mutex_destroy(&s->lock);
+        not_running(api, rq, id, st, &err);
+        return;
+    }
+    kap_reply_stream(rq, 200,
+                     &(struct kap_stream){ .ctx = s,
+                                           .size = UINT64_MAX,
+                                           .content_type = "application/json",
+                                           .read = read_lines,
+                                           .done = close_session });
+}
+
+const struct kap_route kap_routes_insight[] = {
+    { "GET", "/explain/", explain, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "event at node" },
+    { "GET", "/trace/", trace, KAP_FOR_API | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, "every limit" },
+    { 0 },
+};

@@ -1,0 +1,42 @@
+#include "api/v1/path_segments.h"
+
+#include "api/http/request.h"
+#include "base/percent.h"
+#include "base/url.h"
+
+static struct kap_str behind(struct kap_str s, size_t n)
+{
+    return kap_strn(s.p + n, s.n - n);
+}
+
+struct kap_str kap_raw_tail(const struct kap_request *rq)
+{
+    struct kap_str raw = kap_str(kap_request_target(rq));
+    raw.n = strcspn(raw.p, "?");
+    if (raw.n && raw.p[0] != '/') /* a whole URL, as proxies get it */
+        raw = kap_url_split(raw).rest;
+    const struct kap_str path = kap_request_path(rq), tail = kap_request_tail(rq);
+    size_t slashes = 0;
+    for (size_t i = 0; i < path.n - tail.n; i++) /* the route's own path has no escapes */
+        slashes += path.p[i] == '/';
+    while (slashes > 0 && raw.n > 0) {
+        slashes -= raw.p[0] == '/';
+        raw = behind(raw, 1);
+    }
+    return raw;
+}
+
+struct kap_str kap_unescaped(struct kap_request *rq, struct kap_str raw)
+{
+    return kap_percent_decode(kap_request_arena(rq), raw, 0);
+}
+
+struct kap_str kap_cut_segment(struct kap_request *rq, struct kap_str *raw, bool *ret_more)
+{
+    const char *slash = memchr(raw->p, '/', raw->n);
+    const struct kap_str part = slash ? kap_strn(raw->p, (size_t)(slash - raw->p)) : *raw;
+    *raw = behind(*raw, part.n + (slash != NULL));
+    if (ret_more)
+        *ret_more = slash != NULL;
+    return kap_unescaped(rq, part);
+}

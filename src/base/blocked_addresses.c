@@ -1,0 +1,57 @@
+#include "base/blocked_addresses.h"
+
+#include "base/cidr.h"
+#include "base/mem.h"
+
+#include <arpa/inet.h>
+#include <netinet/in.h>
+#include <stdio.h>
+
+static struct kap_cidrs blocked;
+
+static _Thread_local char latest[96]; /* why the last request of this thread was stopped; "": it was not */
+
+enum kap_status kap_blocked_set(const struct kap_str *cidrs, size_t n, struct kap_error *err)
+{
+    kap_cidrs_done(&blocked);
+    for (size_t i = 0; i < n; i++)
+        KAP_TRY(kap_cidrs_add(&blocked, cidrs[i], err));
+    return KAP_OK;
+}
+
+bool kap_blocked_has(const struct sockaddr *a)
+{
+    return kap_cidrs_have(&blocked, a);
+}
+
+/* --- requests --- */
+
+void kap_blocked_explain(const struct sockaddr *a, char *ret, size_t size)
+{
+    char ip[INET6_ADDRSTRLEN] = "";
+    inet_ntop(a->sa_family,
+              a->sa_family == AF_INET6 ? (const void *)&((const struct sockaddr_in6 *)(const void *)a)->sin6_addr
+                                       : (const void *)&((const struct sockaddr_in *)(const void *)a)->sin_addr,
+              ip, sizeof ip);
+    snprintf(ret, size, "ip '%s' is blacklisted", ip);
+}
+
+static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *a)
+{
+    if (!kap_blocked_has(&a->addr))
+        return socket(a->family, a->socktype | SOCK_CLOEXEC, a->protocol);
+    kap_blocked_explain(&a->addr, latest, sizeof latest);
+    return CURL_SOCKET_BAD;
+}
+
+void kap_blocked_guard(CURL *h)
+{
+    latest[0] = '\0';
+    if (blocked.n)
+        curl_easy_setopt(h, CURLOPT_OPENSOCKETFUNCTION, open_socket);
+}
+
+const char *kap_blocked_problem(CURLcode code, const char *why)
+{
+    return code == CURLE_COULDNT_CONNECT && latest[0] ? latest : why && *why ? why : curl_easy_strerror(code);
+}

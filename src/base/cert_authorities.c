@@ -1,0 +1,148 @@
+#include "base/cert_authorities.h"
+
+#include "base/lock.h"
+#include "base/mem.h"
+#include "base/str.h"
+
+#include <dirent.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SYSTEM_FILE "/etc/ssl/certs/ca-certificates.crt"
+#define SYSTEM_FOLDER "/etc/ssl/certs"
+
+struct authorities {
+    struct authorities *next;
+    char *path; /* NULL: the defaults */
+    X509_STORE *store;
+    struct stat parsed; /* the version of the file that the store has */
+};
+
+/* Protects next, store and parsed. It is not held while a file is read. */
+static kap_mutex lock = KAP_MUTEX("base/authorities");
+static struct authorities defaults; /* and the head of the list */
+
+/* Every file counts, whatever its name: OpenSSL alone finds only those that are named by their hash. */
+static void load_folder(X509_STORE *store, const char *folder)
+{
+    DIR *d = opendir(folder);
+    for (const struct dirent *e; d && (e = readdir(d)) != NULL;) {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
+        if (e->d_name[0] != '.')
+            (void)X509_STORE_load_file(store, path);
+    }
+    if (d)
+        closedir(d);
+}
+
+/* The system's folder has the same authorities as the system's file, so it is only searched on demand. */
+static void load_default_folders(X509_STORE *store, const char *loaded_file)
+{
+    (void)X509_STORE_load_path(store, SYSTEM_FOLDER);
+    for (const char *p = getenv("SSL_CERT_DIR"); p && *p;) {
+        const size_t n = strcspn(p, ":");
+        KAP_AUTO_FREE char *folder = kap_strndup(p, n);
+        for (size_t end = n; end > 1 && folder[end - 1] == '/';)
+            folder[--end] = '\0';
+        if (strcmp(folder, SYSTEM_FOLDER) != 0)
+            load_folder(store, folder);
+        else if (strcmp(loaded_file, SYSTEM_FILE) != 0)
+            (void)X509_STORE_load_file(store, SYSTEM_FILE);
+        p += n + (p[n] == ':');
+    }
+}
+
+static X509_STORE *load_store(const char *file, bool with_defaults)
+{
+    X509_STORE *store = X509_STORE_new();
+    if (!store)
+        return NULL;
+    X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN); /* As in libcurl, an intermediate authority suffices. */
+    if (!X509_STORE_load_file(store, file) && !with_defaults)
+        X509_STORE_free(KAP_STEAL(store));
+    if (with_defaults)
+        load_default_folders(store, file);
+    ERR_clear_error();
+    return store;
+}
+
+static const char *choose_file(const struct authorities *a)
+{
+    if (a->path)
+        return a->path;
+    const char *named = getenv("SSL_CERT_FILE"), *built_in = curl_version_info(CURLVERSION_NOW)->cainfo;
+    return named && access(named, R_OK) == 0 ? named : built_in ? built_in : SYSTEM_FILE;
+}
+
+static bool is_same_version(const struct stat *a, const struct stat *b)
+{
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino && a->st_size == b->st_size &&
+           a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
+}
+
+/* False: the file has no authorities. */
+static bool refresh_store(struct authorities *a)
+{
+    const char *file = choose_file(a);
+    struct stat now = { 0 };
+    (void)stat(file, &now);
+    kap_lock(&lock);
+    const bool is_current = a->store && is_same_version(&a->parsed, &now);
+    kap_unlock(&lock);
+    X509_STORE *store = is_current ? NULL : load_store(file, a == &defaults);
+    if (!store)
+        return is_current;
+    kap_lock(&lock);
+    X509_STORE_free(a->store); /* Open connections have references of their own. */
+    a->store = store;
+    a->parsed = now;
+    kap_unlock(&lock);
+    return true;
+}
+
+/* libcurl fills the ordinary store of the context before or after this call, depending on its version. It leaves these two alone.
+ * The second one completes the chain of the client's certificate. */
+static CURLcode attach_store(CURL *h, void *ssl_ctx, void *ctx)
+{
+    struct authorities *a = ctx;
+    if (!refresh_store(a))
+        return CURLE_SSL_CACERT_BADFILE;
+    kap_lock(&lock);
+    const bool is_set = SSL_CTX_set1_verify_cert_store(ssl_ctx, a->store) &&
+                        SSL_CTX_set1_chain_cert_store(ssl_ctx, a->store);
+    kap_unlock(&lock);
+    return is_set ? CURLE_OK : CURLE_OUT_OF_MEMORY;
+}
+
+static struct authorities *find_or_add_path(const char *path)
+{
+    kap_lock(&lock);
+    struct authorities *a = defaults.next;
+    while (a && strcmp(a->path, path) != 0)
+        a = a->next;
+    if (!a) {
+        a = KAP_NEW(struct authorities);
+        *a = (struct authorities){ .next = defaults.next, .path = kap_strdup(path) };
+        defaults.next = a;
+    }
+    kap_unlock(&lock);
+    return a;
+}
+
+void kap_authorities_trust(CURL *h, const char *ca_file)
+{
+    struct authorities *a = ca_file && *ca_file ? find_or_add_path(ca_file) : &defaults;
+    /* libcurl reuses a connection or a TLS session only for requests with the same folder of authorities. A file in place of the
+     * folder keeps different lists apart, and adds no authority. */
+    curl_easy_setopt(h, CURLOPT_CAPATH, a->path ? a->path : SYSTEM_FOLDER);
+    /* libcurl gets the file if it is unusable, to name it in the error, or if libcurl is not built with OpenSSL. */
+    if ((a->path && !refresh_store(a)) || curl_easy_setopt(h, CURLOPT_SSL_CTX_FUNCTION, attach_store) != CURLE_OK) {
+        curl_easy_setopt(h, CURLOPT_CAINFO, choose_file(a));
+        return;
+    }
+    curl_easy_setopt(h, CURLOPT_SSL_CTX_DATA, a);
+    curl_easy_setopt(h, CURLOPT_CAINFO, NULL);
+    curl_easy_setopt(h, CURLOPT_PROXY_CAINFO, NULL);
+}

@@ -1,0 +1,132 @@
+#include "base/escape_data.h"
+
+#include "base/buf.h"
+#include "base/percent.h"
+#include "base/url.h"
+
+#include <strings.h>
+
+/* A single character is no markup by itself; as a value, like the "<" of a comparison, it would be found in the author's. */
+enum { VALUE_MIN = 2 };
+
+static bool begins(struct kap_str s, const char *mark)
+{
+    const size_t n = strlen(mark);
+    return s.n >= n && strncasecmp(s.p, mark, n) == 0;
+}
+
+static struct kap_str from(struct kap_str s, size_t at)
+{
+    return kap_strn(s.p + at, s.n - at);
+}
+
+/* All bytes outside ASCII count as equal. A false match only escapes more. */
+static struct kap_str fold_case(struct kap_str s, struct kap_arena *arena)
+{
+    char *copy = kap_arena_alloc(arena, s.n + 1);
+    for (size_t i = 0; i < s.n; i++)
+        copy[i] = (char)(s.p[i] >= 'A' && s.p[i] <= 'Z' ? s.p[i] | 0x20 : s.p[i] & 0x80 ? 0x7f : s.p[i]);
+    return kap_strn(copy, s.n);
+}
+
+/* Notes which characters of the text, between `first` and `end`, are those of values with one of `chars`. NULL: none.
+ * Case is ignored, as templates change it. */
+static bool *find_values(struct kap_str text, size_t first, size_t end, const struct kap_str *values, size_t n,
+                         const char *chars, struct kap_arena *arena)
+{
+    bool *is_data = NULL;
+    text = fold_case(text, arena);
+    for (size_t i = 0; i < n; i++) {
+        struct kap_str value = values[i];
+        size_t at = 0;
+        while (at < value.n && !(value.p[at] && strchr(chars, value.p[at])))
+            at++;
+        if (at == value.n || value.n < VALUE_MIN)
+            continue;
+        value = fold_case(value, arena);
+        struct kap_str rest = from(kap_strn(text.p, end), first);
+        for (const char *found; (found = memmem(rest.p, rest.n, value.p, value.n)) != NULL;) {
+            const size_t place = (size_t)(found - text.p);
+            if (!is_data)
+                is_data = kap_arena_alloc(arena, text.n);
+            memset(is_data + place, true, value.n);
+            rest = from(kap_strn(text.p, end), place + value.n);
+        }
+    }
+    return is_data;
+}
+
+static const struct kap_markup_escape *mark_at(struct kap_str rest, const struct kap_markup_escape *marks)
+{
+    while (marks->text && !begins(rest, marks->text))
+        marks++;
+    return marks->text ? marks : NULL;
+}
+
+struct kap_str kap_from_data_text(struct kap_str text, const struct kap_str *values, size_t n,
+                                  const struct kap_markup_escape *marks, struct kap_arena *arena)
+{
+    char chars[16] = "";
+    for (size_t i = 0; marks[i].text && i + 1 < sizeof chars; i++)
+        chars[i] = marks[i].text[0];
+    const bool *is_data = find_values(text, 0, text.n, values, n, chars, arena);
+    if (!is_data)
+        return text;
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    for (size_t i = 0; i < text.n; i++) {
+        const struct kap_markup_escape *mark = is_data[i] ? mark_at(from(text, i), marks) : NULL;
+        if (mark)
+            kap_buf_adds(&out, mark->instead);
+        else
+            kap_buf_addc(&out, text.p[i]);
+    }
+    return kap_arena_str(arena, kap_buf_str(&out));
+}
+
+static bool ends_segment(struct kap_str url, size_t at)
+{
+    return at >= url.n || strchr("/\\?#", url.p[at]);
+}
+
+/* Part of a segment "." or "..", which servers resolve however it is escaped. */
+static bool is_dot_segment(struct kap_str url, size_t at)
+{
+    size_t first = at, end = at + 1;
+    while (first > 0 && url.p[first - 1] == '.')
+        first--;
+    while (end < url.n && url.p[end] == '.')
+        end++;
+    return end - first <= 2 && first > 0 && ends_segment(url, first - 1) && ends_segment(url, end);
+}
+
+/* How long the end of a template is that no data change. */
+static size_t after_last_action(struct kap_str pattern)
+{
+    size_t at = pattern.n;
+    while (at >= 2 && memcmp(pattern.p + at - 2, "}}", 2) != 0)
+        at--;
+    return at >= 2 ? pattern.n - at : 0;
+}
+
+struct kap_str kap_from_data_url(struct kap_str url, struct kap_str pattern, const struct kap_str *values, size_t n,
+                                 struct kap_arena *arena)
+{
+    const char *action = memmem(pattern.p, pattern.n, "{{", 2);
+    const size_t before = action ? (size_t)(action - pattern.p) : pattern.n, behind = after_last_action(pattern);
+    if (!action || !kap_url_split(kap_strn(pattern.p, before)).has_scheme || url.n < before + behind)
+        return url;
+    const bool *is_data = find_values(url, before, url.n - behind, values, n, "/\\?#&%@.", arena);
+    if (!is_data)
+        return url;
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    for (size_t i = 0; i < url.n; i++) {
+        const char c = url.p[i];
+        if (is_data[i] && c == '.' && is_dot_segment(url, i))
+            kap_buf_addc(&out, '_');
+        else if (is_data[i] && c && strchr("/\\?#&%@", c))
+            kap_percent_encode_byte(&out, c);
+        else
+            kap_buf_addc(&out, c);
+    }
+    return kap_arena_str(arena, kap_buf_str(&out));
+}

@@ -1,0 +1,116 @@
+#include "base/steady_clock.h"
+
+#include "base/duration.h"
+#include "base/files.h"
+#include "base/mem.h"
+#include "base/str.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+struct moment {
+    char boot[KAP_BOOT_ID];
+    int64_t mono_ns, date_ns, wall_ns;
+};
+
+static char *path_of(const char *folder)
+{
+    return kap_asprintf("%s/clock", folder);
+}
+
+static bool read_moment(const char *folder, struct moment *ret)
+{
+    enum { BOOT, MONO, DATE, WALL, PARTS };
+    KAP_AUTO_FREE char *path = path_of(folder);
+    char line[160] = "", *rest = line, *parts[PARTS + 1] = { NULL };
+    FILE *f = fopen(path, "re");
+    if (!f)
+        return false;
+    const bool is_read = fgets(line, sizeof line, f) != NULL;
+    fclose(f);
+    for (size_t i = 0; i < KAP_COUNT(parts); i++)
+        parts[i] = strsep(&rest, " \n");
+    if (!is_read || !parts[PARTS] || strcmp(parts[0], "1") != 0)
+        return false;
+    snprintf(ret->boot, sizeof ret->boot, "%s", parts[1 + BOOT]);
+    return kap_str_to_i64(kap_str(parts[1 + MONO]), &ret->mono_ns) &&
+           kap_str_to_i64(kap_str(parts[1 + DATE]), &ret->date_ns) &&
+           kap_str_to_i64(kap_str(parts[1 + WALL]), &ret->wall_ns);
+}
+
+static void read_boot(char ret[KAP_BOOT_ID])
+{
+    FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
+    if (!f || !fgets(ret, KAP_BOOT_ID, f))
+        memcpy(ret, "-", 2);
+    if (f)
+        fclose(f);
+}
+
+struct kap_steady kap_steady_open(const char *folder, const struct kap_clock *system)
+{
+    const int64_t mono_ns = kap_clock_mono(system), wall_ns = kap_clock_wall(system);
+    struct kap_steady s = { .system = system };
+    struct moment then;
+    int64_t now_ns = wall_ns;
+    read_boot(s.boot);
+    if (folder && read_moment(folder, &then)) {
+        const bool is_same_run = strcmp(s.boot, "-") != 0 && strcmp(s.boot, then.boot) == 0 && mono_ns >= then.mono_ns;
+        now_ns = then.date_ns + (is_same_run ? mono_ns - then.mono_ns : KAP_MAX(wall_ns - then.wall_ns, 0));
+    }
+    s.ahead_ns = now_ns - mono_ns;
+    return s;
+}
+
+bool kap_steady_keep(const struct kap_steady *s, const char *folder)
+{
+    KAP_AUTO_FREE char *path = path_of(folder);
+    KAP_AUTO_FREE char *line = kap_asprintf("1 %s %" PRId64 " %" PRId64 " %" PRId64 "\n", s->boot,
+                                            kap_clock_mono(s->system), kap_steady_now(s), kap_clock_wall(s->system));
+    return kap_file_replace(path, kap_str(line), NULL) == KAP_OK;
+}
+
+int64_t kap_steady_now(const struct kap_steady *s)
+{
+    return kap_clock_mono(s->system) + s->ahead_ns;
+}
+
+int64_t kap_steady_wall(const struct kap_steady *s, int64_t date_ns)
+{
+    return date_ns + kap_clock_wall(s->system) - kap_steady_now(s);
+}
+
+/* --- records that are dated by the wall clock --- */
+
+static int64_t time_of_doubt(const struct kap_retention *r)
+{
+    return KAP_MIN(r->age_ns, 24 * KAP_HOUR);
+}
+
+struct kap_retention kap_retention_begin(const struct kap_clock *system, int64_t age_ns)
+{
+    const int64_t mono_ns = kap_clock_mono(system);
+    return (struct kap_retention){ system, age_ns, kap_clock_wall(system) - mono_ns, mono_ns };
+}
+
+void kap_retention_note_record(struct kap_retention *r, int64_t time_ns)
+{
+    if (time_ns <= 0 || time_ns > kap_clock_wall(r->system) - time_of_doubt(r))
+        return;
+    if (!r->is_from_record || time_ns - r->believed_ns > r->ahead_ns)
+        r->ahead_ns = time_ns - r->believed_ns;
+    r->is_from_record = true;
+}
+
+int64_t kap_retention_find_limit(struct kap_retention *r)
+{
+    if (!r->age_ns)
+        return INT64_MIN;
+    const int64_t mono_ns = kap_clock_mono(r->system), ahead_ns = kap_clock_wall(r->system) - mono_ns;
+    if (ahead_ns < r->ahead_ns + KAP_S || mono_ns - r->believed_ns >= time_of_doubt(r)) {
+        r->ahead_ns = ahead_ns;
+        r->believed_ns = mono_ns;
+    }
+    return mono_ns + r->ahead_ns - r->age_ns;
+}

@@ -1,0 +1,410 @@
+#include "cluster/input/cluster_input_impl.h"
+
+#include "base/mem.h"
+
+#include "base/thread.h"
+#include "base/timeouts.h"
+#include "cluster/side_effects/standby.h"
+#include "inputs/log/log.h"
+
+#include <stdio.h>
+
+#define UNCOMMITTED_NS \
+    (15 * KAP_S) /* Members may differ in the input of this time before they notice that they have parted. */
+#define LAST_WRITES_NS KAP_S /* at a stop */
+
+/* ---- members and views ---- */
+
+/* Under the lock. NULL: it is not listed. */
+static struct cluster_input_member *member_named(struct kap_cluster_input *o, struct kap_str id)
+{
+    for (size_t i = 0; i < o->nmembers; i++)
+        if (kap_str_is(id, o->members[i].id))
+            return &o->members[i];
+    return NULL;
+}
+
+bool cluster_input_find_member(struct kap_cluster_input *o, struct kap_str id, struct cluster_input_member *ret)
+{
+    kap_lock(&o->lock);
+    const struct cluster_input_member *m = member_named(o, id);
+    *ret = m ? *m : (struct cluster_input_member){ .in_view = false };
+    kap_unlock(&o->lock);
+    return ret->in_view;
+}
+
+size_t cluster_input_copy_view(struct kap_cluster_input *o, kap_uuid ret[static KAP_MEMBERS_MAX])
+{
+    kap_lock(&o->lock);
+    const size_t n = o->nview;
+    memcpy(ret, o->view, n * sizeof *ret);
+    kap_unlock(&o->lock);
+    return n;
+}
+
+bool cluster_input_is_linked(struct kap_cluster_input *o, const char *member)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(peers[i].id, member) == 0)
+            return peers[i].linked;
+    return false;
+}
+
+bool cluster_input_is_in_sync(const struct kap_cluster_input *o)
+{
+    return o->merged == o->epoch;
+}
+
+/* A member that has not merged has not exchanged its input with the view, so it is still apart since the earlier position. */
+static void note_view(struct kap_cluster_input *o, bool has_merged)
+{
+    struct kap_str ids[KAP_MEMBERS_MAX];
+    const size_t n = kap_replog_view(o->delivery, ids, KAP_COUNT(ids));
+    const int64_t apart_ns = kap_replog_position(o->delivery) - UNCOMMITTED_NS;
+    kap_lock(&o->lock);
+    bool has_changed = n != o->nview;
+    o->nview = n;
+    for (size_t i = 0; i < n; i++) {
+        if (kap_str_is(ids[i], o->view[i]))
+            continue;
+        has_changed = true;
+        snprintf(o->view[i], sizeof o->view[i], "%.*s", KAP_STR_ARG(ids[i]));
+    }
+    for (size_t k = 0; k < o->nmembers; k++) {
+        struct cluster_input_member *m = &o->members[k];
+        bool in_view = false;
+        for (size_t i = 0; i < n && !in_view; i++)
+            in_view = kap_str_is(ids[i], m->id);
+        if (m->in_view && !in_view && has_merged)
+            m->apart_ns = apart_ns;
+        m->in_view = in_view;
+    }
+    kap_unlock(&o->lock);
+    if (has_changed)
+        kap_transfer_members_changed(o->state_transfer);
+}
+
+static void set_has_members(struct kap_cluster_input *o, bool has_members, int64_t position_ns)
+{
+    struct cluster_input_item *item = cluster_input_item_new(has_members ? ITEM_MEMBERS : ITEM_ALONE, KAP_STR(""));
+    item->at.position_ns = position_ns;
+    o->has_members = has_members;
+    if (has_members) {
+        kap_engine_begin_order(o->opts.engine, cluster_input_tick, o);
+        kap_replog_had_input(o->delivery, position_ns, kap_engine_count(o->opts.engine) > 0);
+    } else {
+        kap_engine_end_order(o->opts.engine);
+        cluster_input_store_responses_from(o, 0);
+        o->has_all_responses = false;
+        o->loaded_from_ns = 0;
+    }
+    cluster_input_queue(o, item);
+}
+
+/* `apart_ns`: of members that are new in the list. */
+static void set_members(struct kap_cluster_input *o, const struct kap_peer *peers, size_t n, int64_t apart_ns)
+{
+    struct cluster_input_member members[KAP_MEMBERS_MAX] = { 0 };
+    kap_lock(&o->lock);
+    for (size_t i = 0; i < n; i++) {
+        const struct cluster_input_member *known = member_named(o, kap_str(peers[i].id));
+        members[i] = known ? *known : (struct cluster_input_member){ .apart_ns = apart_ns };
+        memcpy(members[i].id, peers[i].id, sizeof members[i].id);
+    }
+    memcpy(o->members, members, n * sizeof *members);
+    o->nmembers = n;
+    kap_unlock(&o->lock);
+    if (n > 0 && !o->has_members)
+        set_has_members(o, true, kap_engine_position(o->opts.engine));
+    else if (n > 0 &&
+             o->is_alone) /* Steady writes have kept it in the log. They must not let it win against the cluster. */
+        kap_replog_had_input(o->delivery, 0, kap_engine_count(o->opts.engine) > 0);
+    o->is_alone = n == 0;
+    o->views = UINT64_MAX;
+}
+
+void kap_cluster_input_members(struct kap_cluster_input *o, const struct kap_member_life *members, size_t n)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    size_t npeers = 0;
+    for (size_t i = 0; i < n && npeers < KAP_COUNT(peers); i++) {
+        if (kap_str_is(members[i].id, o->opts.self))
+            continue;
+        struct kap_peer *p = &peers[npeers++];
+        snprintf(p->id, sizeof p->id, "%.*s", KAP_STR_ARG(members[i].id));
+        p->linked = members[i].linked;
+    }
+    set_members(o, peers, npeers, kap_engine_position(o->opts.engine) - CLUSTER_INPUT_SPREAD_NS);
+}
+
+/* Once it is ready, the others know it. So the next member that is restarted first hands it the states of the tasks. */
+bool kap_cluster_input_waits(struct kap_cluster_input *o, struct kap_buf *why)
+{
+    if (!o->has_members || o->merged != 0)
+        return false;
+    kap_buf_adds(why, "this member has just started, and looks for the others");
+    return true;
+}
+
+/* ---- the replicated log, on the loop ---- */
+
+static void on_entry(void *order, const struct kap_replog_entry *e)
+{
+    struct kap_cluster_input *o = order;
+    if (!o->first_ns)
+        o->first_ns = e->position_ns;
+    if (!o->has_all_responses) /* This is done once, as each join fetches the missed responses. */
+        cluster_input_store_responses_from(o, o->loaded_from_ns ? o->loaded_from_ns : e->position_ns);
+    o->has_all_responses = true;
+    cluster_input_note_entry(o, e);
+    struct cluster_input_item *item = cluster_input_item_new(ITEM_ENTRY, e->bytes);
+    item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns,
+                                        cluster_input_is_resubmitted(e->bytes) };
+    item->digest = e->digest;
+    cluster_input_queue(order, item);
+}
+
+static void on_step(void *order, enum kap_replog_step step)
+{
+    struct kap_cluster_input *o = order;
+    const bool has_merged = cluster_input_is_in_sync(o);
+    const unsigned epoch = ++o->epoch;
+    note_view(o, has_merged);
+    if (step == KAP_REPLOG_JOINED)
+        o->joined_ns = kap_clock_wall(o->opts.clock);
+    if (step == KAP_REPLOG_LEFT) {
+        cluster_input_flag_resent(o);
+        return;
+    }
+    struct cluster_input_item *item = cluster_input_item_new(step == KAP_REPLOG_JOINED ? ITEM_JOINED : ITEM_BEGAN,
+                                                             KAP_STR(""));
+    item->epoch = epoch;
+    cluster_input_queue(o, item);
+}
+
+static void on_answer(void *order, struct kap_replog_write *w, bool is_committed)
+{
+    struct cluster_input_write *write = (struct cluster_input_write *)(void *)w;
+    if (cluster_input_remove_trailer(order, write) && is_committed && !write->has_entry)
+        cluster_input_count_copies(order, w->bytes, write->points);
+    if (!is_committed) {
+        cluster_input_answer(order, write, false);
+        return;
+    }
+    struct cluster_input_item *item = cluster_input_item_new(ITEM_ANSWER, KAP_STR(""));
+    item->committed = write;
+    cluster_input_queue(order, item);
+}
+
+static bool has_writes(struct kap_cluster_input *o)
+{
+    kap_lock(&o->lock);
+    const bool has = o->write_bytes > 0;
+    kap_unlock(&o->lock);
+    return has;
+}
+
+static void on_ticked(void *order)
+{
+    struct kap_cluster_input *o = order;
+    kap_standby_service_set_side(o->opts.standby, kap_replog_get_side(o->delivery));
+    if (!o->has_members)
+        return;
+    const uint64_t views = kap_replog_stats(o->delivery).views;
+    if (views != o->views)
+        note_view(o, cluster_input_is_in_sync(o));
+    o->views = views;
+    if (o->is_alone && !has_writes(o)) /* Later writes would overtake them. */
+        set_has_members(o, false, 0);
+}
+
+/* A member brings only points from the time of the known ones. The oldest of those may be forgotten before it merges. */
+static int64_t judges_after(void *order)
+{
+    struct kap_cluster_input *o = order;
+    if (!cluster_input_is_in_sync(o) || kap_transfer_has_waiting_tasks(o->state_transfer))
+        return 0;
+    const int64_t since_ns = KAP_MAX(o->known_since_ns, 1);
+    return since_ns + (o->applied_ns - since_ns) / 16;
+}
+
+static int64_t brings_after(void *order, size_t outside, int64_t apart_ns)
+{
+    const struct kap_cluster_input *o = order;
+    if (o->opts.task_redundancy > 0 && (size_t)o->opts.task_redundancy <= outside && apart_ns < KAP_MOVE_NS)
+        return 0;
+    return o->opts.log ? KAP_MAX(kap_input_log_stats(o->opts.log).complete_after_ns, 1) : INT64_MAX;
+}
+
+/* ---- for other parts ---- */
+
+bool kap_cluster_input_has_members(struct kap_cluster_input *o)
+{
+    return o->has_members;
+}
+
+static bool is_in_sync(void *order, struct kap_str with)
+{
+    struct cluster_input_member member;
+    return cluster_input_is_in_sync(order) && (with.n == 0 || cluster_input_find_member(order, with, &member));
+}
+
+static int64_t position(void *order)
+{
+    return ((const struct kap_cluster_input *)order)->applied_ns;
+}
+
+static int64_t first_position(void *order)
+{
+    return ((const struct kap_cluster_input *)order)->first_ns;
+}
+
+static int64_t merged_position(void *order)
+{
+    return ((const struct kap_cluster_input *)order)->merged_ns;
+}
+
+static int64_t loaded_responses(void *order)
+{
+    return ((const struct kap_cluster_input *)order)->loaded_from_ns;
+}
+
+static void set_refuses(void *order, bool refuses)
+{
+    ((struct kap_cluster_input *)order)->refuses = refuses;
+}
+
+struct kap_transfer_feed kap_cluster_input_feed(struct kap_cluster_input *o)
+{
+    return (struct kap_transfer_feed){ o,
+                                       is_in_sync,
+                                       position,
+                                       first_position,
+                                       merged_position,
+                                       loaded_responses,
+                                       cluster_input_give_input,
+                                       cluster_input_await_looped,
+                                       cluster_input_propose_change,
+                                       set_refuses,
+                                       cluster_input_store_known };
+}
+
+void kap_cluster_input_stats(struct kap_cluster_input *o, struct kap_stat_writer *w)
+{
+    kap_stat_begin(w, "kapacitor_forwarding", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)o->sent);
+    kap_stat(w, KAP_STAT_COUNTER, "received", (int64_t)o->received);
+    kap_stat(w, KAP_STAT_COUNTER, "repeated", (int64_t)o->repeated);
+    kap_stat(w, KAP_STAT_COUNTER, "copies", (int64_t)o->copies.points);
+    kap_stat(w, KAP_STAT_COUNTER, "gaps", (int64_t)o->gaps);
+    kap_stat(w, KAP_STAT_COUNTER, "not_answered", 0);
+    kap_stat(w, KAP_STAT_COUNTER, "fell_behind", (int64_t)o->joins);
+    kap_stat(w, KAP_STAT_COUNTER, "refused", (int64_t)o->refused);
+    kap_stat(w, KAP_STAT_COUNTER, "fetched", 0);
+    kap_stat(w, KAP_STAT_GAUGE, "selects", 0);
+    kap_stat_end(w);
+}
+
+/* ---- life ---- */
+
+enum kap_status kap_cluster_input_new(const struct kap_cluster_input_options *options, struct kap_cluster_input **ret,
+                                      struct kap_error *err)
+{
+    struct kap_cluster_input *o = *ret = KAP_NEW(struct kap_cluster_input);
+    o->opts = *options;
+    o->delivery = kap_alerts_delivery(options->alerts);
+    o->clock = kap_engine_clock(options->engine);
+    o->epoch = 1;
+    o->process = kap_random_system_seed();
+    o->copies.by_database = kap_map_new();
+    kap_random_seed(&o->random, o->process);
+    TAILQ_INIT(&o->proposed);
+    kap_peers_serve(o->opts.peers, KAP__RPC__PEER_CALL__KIND__SIDELOAD, cluster_input_read_sideloads, o);
+    kap_mutex_init(&o->lock, "input/order");
+    kap_mutex_init(&o->known_lock, "input/order:known");
+    pthread_cond_init(&o->has_items, NULL);
+    pthread_cond_init(&o->has_room, NULL);
+    sem_init(&o->room, 0, 0);
+    kap_engine_order_control_entries(options->engine, cluster_input_propose_control_entry);
+    cluster_input_load_responses(o);
+    return cluster_input_watch_databases(o, err);
+}
+
+enum kap_status kap_cluster_input_start(struct kap_cluster_input *o, struct kap_transfer *state_transfer,
+                                        struct kap_error *err)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
+    const int64_t last_ns = o->opts.log ? kap_input_log_stats(o->opts.log).last_ns : 0;
+    o->state_transfer = state_transfer;
+    kap_replog_set_reader(o->delivery, &(struct kap_replog_reader){ on_entry, on_step, on_answer, on_ticked,
+                                                                    cluster_input_store_response, o, judges_after,
+                                                                    brings_after, o->opts.median_clock });
+    kap_replog_load_input(o->delivery, kap_transfer_logged_position(state_transfer));
+    set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNCOMMITTED_NS);
+    o->runs = kap_thread_start(&o->thread, "cluster input", cluster_input_apply_all, o) == 0;
+    return o->runs ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread of the cluster's input");
+}
+
+/* Under the lock. The points that wait for a task may cause further writes, by `kapacitorLoopback`. */
+static bool expects_writes(const struct kap_cluster_input *o)
+{
+    return o->write_bytes > 0 || (o->has_members && !kap_engine_is_idle(o->opts.engine));
+}
+
+void kap_cluster_input_stop(struct kap_cluster_input *o)
+{
+    if (!o || !o->runs)
+        return;
+    const int64_t until_ns = kap_clock_mono(o->opts.clock) + LAST_WRITES_NS;
+    kap_lock(&o->lock);
+    while (expects_writes(o) && kap_clock_mono(o->opts.clock) < until_ns)
+        (void)kap_cond_wait_for(&o->has_room, &o->lock, LAST_WRITES_NS / 100);
+    o->is_stopping = true;
+    kap_unlock(&o->lock);
+    pthread_cond_signal(&o->has_items);
+    sem_post(&o->room);
+    kap_thread_join(o->thread);
+    o->runs = false;
+}
+
+void kap_cluster_input_refuse(struct kap_cluster_input *o)
+{
+    kap_lock(&o->lock);
+    o->is_ended = true;
+    pthread_cond_broadcast(&o->has_room);
+    kap_unlock(&o->lock);
+    cluster_input_propose_all(o);
+    kap_replog_refuse_writes(o->delivery);
+}
+
+void kap_cluster_input_close(struct kap_cluster_input *o)
+{
+    if (!o)
+        return;
+    o->is_closed = true;
+    kap_cluster_input_refuse(o);
+    kap_replog_set_reader(o->delivery, &(struct kap_replog_reader){ 0 });
+    kap_definitions_unregister(o->opts.definitions, KAP_DEFINITION_DATABASE);
+}
+
+void kap_cluster_input_free(struct kap_cluster_input *o)
+{
+    if (!o)
+        return;
+    for (struct cluster_input_item *next; o->items; o->items = next) { /* The thread was not started. */
+        next = o->items->next;
+        kap_free(o->items);
+    }
+    cluster_input_free_by_database(o->databases);
+    cluster_input_free_by_database(o->copies.by_database);
+    kap_dedup_window_free(o->arrivals.table);
+    sem_destroy(&o->room);
+    pthread_cond_destroy(&o->has_room);
+    pthread_cond_destroy(&o->has_items);
+    kap_mutex_destroy(&o->known_lock);
+    kap_mutex_destroy(&o->lock);
+    kap_free(o);
+}

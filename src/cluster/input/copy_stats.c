@@ -1,0 +1,55 @@
+/* What users learn about copies: how many points were left out, and that lines without a time seem to count several times. */
+#include "cluster/input/cluster_input_impl.h"
+
+#include "base/mem.h"
+#include "base/problems.h"
+
+void cluster_input_count_copies(struct kap_cluster_input *o, struct kap_str entry, size_t points)
+{
+    struct kap_write w;
+    if (points == 0 || cluster_input_is_resubmitted(entry) || !cluster_input_read_write(entry, &w) || w.is_own)
+        return;
+    o->copies.points += points;
+    kap_lock(&o->lock);
+    uint64_t *count = kap_map_get(o->copies.by_database, w.db);
+    if (!count)
+        kap_map_put(o->copies.by_database, w.db, count = KAP_NEW(uint64_t));
+    *count += points;
+    kap_unlock(&o->lock);
+}
+
+uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_str database)
+{
+    kap_lock(&o->lock);
+    const uint64_t *count = kap_map_get(o->copies.by_database, database);
+    const uint64_t points = count ? *count : 0;
+    kap_unlock(&o->lock);
+    return points;
+}
+
+/* The first such line of each entry is a sufficient sample, as the clients in question send each member the same body. */
+void cluster_input_watch_dated(struct kap_cluster_input *o, const struct kap_line_batch *b,
+                               const struct kap_dedup_window_entry *e, uint64_t sender)
+{
+    size_t i = 0;
+    while (e->marks && i < b->n && e->marks[i].kind != KAP_DEDUP_MARKER_DATED)
+        i++;
+    if (!e->marks || i == b->n)
+        return;
+    struct kap_line_batch one = *b;
+    struct kap_arrival point;
+    one.points += i;
+    one.n = 1;
+    kap_hash_points(&one, KAP_HASH_CURRENT, &point);
+    const uint64_t hash = kap_hash_key(&point, &(struct kap_dedup_marker){ KAP_DEDUP_MARKER_TIMELESS }).hash;
+    struct cluster_input_dated *seen = &o->copies.dated[hash % KAP_COUNT(o->copies.dated)];
+    const struct kap_str db = cluster_input_get_database_name(b);
+    if (seen->hash == hash && seen->sender != sender && e->position_ns - seen->position_ns < CLUSTER_INPUT_SPREAD_NS &&
+        cluster_input_get_database(o, db).equal_points == KAP_EQUAL_POINTS_AUTO)
+        kap_problem_raise(
+            KAP_PROBLEM_LINES_WITHOUT_TIME, db,
+            "equal lines of \"%s\" without a time arrive at several members, and each counts: if they are copies, run "
+            "'kapacitor-ctl equal-points once %.*s', otherwise 'kapacitor-ctl equal-points each %.*s'",
+            one.points->series->family->name->s, KAP_STR_ARG(db), KAP_STR_ARG(db));
+    *seen = (struct cluster_input_dated){ hash, sender, e->position_ns };
+}

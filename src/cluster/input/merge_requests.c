@@ -1,0 +1,177 @@
+/* A member that has joined a view asks another one for the known points, and for the points since both parted.
+ *
+ *   request   kind, needs_all, position at which both parted, position to reach, last position that is wanted,
+ *             and the latest format of known points that the member reads
+ *   response  position, time of that entry, position at which both parted, has_all, complete_after, known points,
+ *             and entries with positions
+ *
+ * `kind`, `needs_all` and `has_all` are constant. They are sent because release 0.4.0 expects them. */
+#include "cluster/input/cluster_input_impl.h"
+
+#include "base/data/packed.h"
+#include "inputs/log/feed.h"
+
+#define MISSED_NS (30 * KAP_S) /* The tasks of a member that is away for longer have moved to others. */
+enum { ENTRIES_BYTES = 64 << 20 };
+enum { KIND_MERGE = 0 };
+
+struct request {
+    int64_t apart_ns, position_ns, until_ns;
+};
+
+/* ---- the member that answers ---- */
+
+struct entries { /* The input log has a large entry in several parts. A task must not stop between them. */
+    struct kap_buf all, last;
+    struct kap_packed_body body; /* of `last` */
+    const struct kap_source *source;
+    int64_t last_ns;
+    bool is_cut; /* The entries after `last_ns` are left out, as the response has ENTRIES_BYTES. */
+};
+
+static void end_entry(struct entries *e)
+{
+    if (e->last.n > 0) {
+        kap_add_i64(&e->all, e->last_ns);
+        kap_add_str(&e->all, kap_buf_str(&e->last));
+    }
+    kap_buf_reset(&e->last);
+    e->body = (struct kap_packed_body){ 0 };
+}
+
+static bool add_points(void *entries, int64_t position_ns, struct kap_line_batch *b)
+{
+    struct entries *e = entries;
+    const struct kap_source *source = b->points[0].series->family->source;
+    if (position_ns != e->last_ns ||
+        source != e->source) { /* A converted journal may have several writes of one time. */
+        end_entry(e);
+        e->is_cut = e->all.n >= ENTRIES_BYTES;
+        if (e->is_cut)
+            return false;
+        e->last_ns = position_ns;
+        e->source = source;
+        cluster_input_put_source(&e->last, source);
+    }
+    kap_packed_append(&e->body, b, &e->last);
+    return true;
+}
+
+static bool read_request(struct kap_str bytes, struct request *ret)
+{
+    struct kap_reader in = { .in = bytes };
+    const uint64_t kind = kap_get_u64(&in, "kind");
+    (void)kap_get_byte(&in, "needs_all");
+    ret->apart_ns = kap_get_i64(&in, "apart");
+    ret->position_ns = kap_get_i64(&in, "position");
+    ret->until_ns = kap_get_i64(&in, "until");
+    const uint64_t format = kap_get_u64(&in, "format");
+    return !in.bad && kind == KIND_MERGE && format >= KAP_DEDUP_WINDOW_FORMAT;
+}
+
+/* Under the lock of the known points. KAP_ETIMEOUT: the caller is to ask again. */
+static enum kap_status check_request(struct kap_cluster_input *o, struct kap_str from, const struct request *r,
+                                     struct cluster_input_response *ret, struct kap_error *err)
+{
+    struct cluster_input_member member;
+    if (!o->known || !cluster_input_is_in_sync(o) || !cluster_input_find_member(o, from, &member))
+        return kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
+    *ret = (struct cluster_input_response){ .position_ns = o->applied_ns,
+                                            .clock_ns = o->clock_ns,
+                                            .apart_ns = KAP_MIN(r->apart_ns, member.apart_ns) };
+    if (ret->position_ns < r->position_ns)
+        return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
+    return KAP_OK;
+}
+
+enum kap_status cluster_input_give_input(void *order, struct kap_str to, struct kap_str request, struct kap_buf *out,
+                                         struct kap_error *err)
+{
+    struct kap_cluster_input *o = order;
+    KAP_AUTO_BUF struct kap_buf known = { 0 };
+    struct request r;
+    struct cluster_input_response has = { 0 };
+    if (!read_request(request, &r))
+        return kap_fail(err, KAP_EINVAL, "the request for input cannot be read");
+    kap_lock(&o->known_lock);
+    const enum kap_status st = check_request(o, to, &r, &has, err);
+    if (st == KAP_OK)
+        kap_dedup_window_write(o->known, &known);
+    kap_unlock(&o->known_lock);
+    KAP_TRY(st);
+    struct entries e = { 0 };
+    const int64_t after_ns = KAP_MAX(has.apart_ns, has.position_ns - MISSED_NS);
+    cluster_input_read_log(o, after_ns, KAP_MIN(r.until_ns, has.position_ns), add_points, &e);
+    end_entry(&e);
+    const int64_t logged_after_ns = o->opts.log && !e.is_cut ? kap_input_log_stats(o->opts.log).complete_after_ns
+                                                             : INT64_MAX;
+    kap_add_i64(out, has.position_ns);
+    kap_add_i64(out, has.clock_ns);
+    kap_add_i64(out, has.apart_ns);
+    kap_buf_addc(out, true);
+    kap_add_i64(out, KAP_MAX(logged_after_ns, after_ns));
+    kap_add_str(out, kap_buf_str(&known));
+    kap_buf_add(out, kap_buf_str(&e.all));
+    kap_buf_done(&e.all);
+    kap_buf_done(&e.last);
+    return KAP_OK;
+}
+
+/* ---- the member that asks ---- */
+
+static enum kap_status ask_member(struct kap_cluster_input *o, const char *id, const struct request *r,
+                                  struct cluster_input_response *ret)
+{
+    KAP_AUTO_BUF struct kap_buf request = { 0 };
+    struct cluster_input_member member;
+    struct kap_error err;
+    if (!cluster_input_find_member(o, kap_str(id), &member) || !cluster_input_is_linked(o, id))
+        return KAP_ESTATE;
+    kap_add_u64(&request, KIND_MERGE);
+    kap_buf_addc(&request, true);
+    kap_add_i64(&request, member.apart_ns);
+    kap_add_i64(&request, r->position_ns);
+    kap_add_i64(&request, r->until_ns);
+    kap_add_u64(&request, KAP_DEDUP_WINDOW_FORMAT);
+    kap_buf_reset(&ret->bytes);
+    KAP_TRY(kap_transfer_take_input(o->state_transfer, id, r->position_ns, kap_buf_str(&request), &ret->bytes, &err));
+    struct kap_reader in = { .in = kap_buf_str(&ret->bytes) };
+    ret->position_ns = kap_get_i64(&in, "position");
+    ret->clock_ns = kap_get_i64(&in, "time");
+    ret->apart_ns = kap_get_i64(&in, "position");
+    (void)kap_get_byte(&in, "has_all");
+    ret->complete_after_ns = kap_get_i64(&in, "position");
+    ret->known = kap_get_bytes(&in, "points");
+    ret->entries = in;
+    return in.bad ? KAP_EIO : KAP_OK;
+}
+
+/* The leader is asked first, as it is ahead. */
+bool cluster_input_ask_view(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret)
+{
+    const struct request r = { .position_ns = position_ns, .until_ns = INT64_MAX };
+    kap_uuid view[KAP_MEMBERS_MAX];
+    for (size_t i = 0, n = cluster_input_copy_view(o, view); i < n; i++)
+        if (ask_member(o, view[i], &r, ret) == KAP_OK)
+            return true;
+    cluster_input_response_done(ret);
+    return false;
+}
+
+bool cluster_input_next_entry(struct cluster_input_response *r, int64_t until_ns, int64_t *ret_position_ns,
+                              struct kap_str *ret)
+{
+    struct kap_reader in = r->entries;
+    *ret_position_ns = kap_get_i64(&in, "position");
+    *ret = kap_get_bytes(&in, "entry");
+    if (in.bad || *ret_position_ns > until_ns)
+        return false;
+    r->entries = in;
+    return true;
+}
+
+void cluster_input_response_done(struct cluster_input_response *r)
+{
+    kap_buf_done(&r->bytes);
+    *r = (struct cluster_input_response){ 0 };
+}

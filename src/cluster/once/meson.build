@@ -1,4 +1,0 @@
-sources += files(
-    'once.c',
-    'standby.c',
-)

@@ -1,0 +1,4 @@
+sources += files(
+    'shared_calls.c',
+    'standby.c',
+)

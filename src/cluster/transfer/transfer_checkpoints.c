@@ -1,0 +1,145 @@
+/* Copies of checkpoints. The first replica of a task sends them to the members that would take the task over.
+ *
+ * Such a member continues from the copy with the later points of its own input log. So the position of the copy must divide
+ * that log into the points that the state has, and those that it lacks.
+ *
+ * Copies pass only between members that are in step, as a position means the same only within a view. */
+#include "cluster/transfer/transfer_impl.h"
+
+#include "base/mem.h"
+#include "net/rpc/wire.h"
+
+enum { SLOW_DISK_BYTES_A_SECOND = 16 << 20 };
+
+/* Members that were apart have logged the points of that time in different orders. Their logs agree again after the merge. So
+ * a state from before the merge has no position in the other log, and a later one has all points up to the merge. */
+bool transfer_place_copy(struct kap_saved_task *copy, int64_t merged_ns)
+{
+    if (copy->input_ns == 0)
+        return true;
+    copy->position_ns = KAP_MAX(copy->position_ns, merged_ns);
+    return copy->input_ns >= merged_ns;
+}
+
+/* The sender and the receiver both check this. Without the copy, the receiver keeps an older one that fits its log. */
+static bool fits_logs(struct kap_transfer *h, struct kap_str other, struct kap_saved_task *copy)
+{
+    const struct kap_transfer_feed *feed = &h->opts.feed;
+    return (copy->input_ns == 0 || feed->in_step(feed->ctx, other)) &&
+           transfer_place_copy(copy, feed->merged_position(feed->ctx));
+}
+
+/* --- sending --- */
+
+int64_t kap_transfer_position(const struct kap_transfer *h)
+{
+    return h->opts.feed.position(h->opts.feed.ctx);
+}
+
+static enum kap_status send_piece(struct kap_transfer *h, const char *to, Kap__Rpc__TaskPiece *piece)
+{
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    Kap__Rpc__PeerAnswer *answer;
+    struct kap_error err;
+    call.kind = KAP__RPC__PEER_CALL__KIND__KEEP;
+    call.piece = piece;
+    const bool is_last = piece->offset + piece->data.len ==
+                         piece->size; /* Its answer waits until the file is synced. */
+    const int64_t storing_ns = is_last ? (int64_t)(piece->size / SLOW_DISK_BYTES_A_SECOND) * KAP_S : 0;
+    KAP_TRY(kap_peers_call(h->opts.peers, to, &call, TRANSFER_CALL_NS + storing_ns, &answer, &err));
+    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    return KAP_OK;
+}
+
+static enum kap_status send_pieces(struct kap_transfer *h, const char *to, const struct kap_saved_task *copy)
+{
+    Kap__Rpc__TaskAsk task = KAP__RPC__TASK_ASK__INIT;
+    Kap__Rpc__TaskPiece piece = KAP__RPC__TASK_PIECE__INIT;
+    task.id = kap_pb(copy->id);
+    task.run_ns = copy->run_ns;
+    task.graph = copy->graph;
+    piece.task = &task;
+    piece.size = copy->state.n;
+    piece.position_ns = copy->position_ns;
+    piece.input_ns = copy->input_ns;
+    kap_lock(&h->lock);
+    piece.transfer = ++h->last_transfer;
+    kap_unlock(&h->lock);
+    do {
+        const size_t n = KAP_MIN(copy->state.n - piece.offset, (size_t)TRANSFER_PIECE_BYTES);
+        piece.data = kap_pb(kap_strn(copy->state.p + piece.offset, n));
+        KAP_TRY(send_piece(h, to, &piece));
+        piece.offset += n;
+    } while (piece.offset < copy->state.n);
+    return KAP_OK;
+}
+
+/* Copies are sent again after each change of the view and each merge of this member. Only the refusal of a member shows that it is
+ * still merging. */
+static void send_copy(struct kap_transfer *h, const char *to, struct kap_saved_task copy)
+{
+    if (!fits_logs(h, kap_str(to), &copy))
+        return;
+    const enum kap_status st = send_pieces(h, to, &copy);
+    kap_lock(&h->lock);
+    h->stats.copies_sent += st == KAP_OK;
+    if (st == KAP_ETIMEOUT && !h->changed_ns)
+        h->changed_ns = transfer_now(h);
+    kap_unlock(&h->lock);
+}
+
+void kap_transfer_saved(struct kap_transfer *h, const struct kap_saved_task *task)
+{
+    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    const char *first = kap_placement_first(&p, task->id);
+    if (!first || !kap_cluster_is_self(h->opts.cluster, kap_str(first)))
+        return;
+    uint32_t keepers[KAP_MEMBERS_MAX];
+    for (size_t i = 0, n = kap_placement_keepers(&p, task->id, keepers); i < n; i++)
+        send_copy(h, p.members[keepers[i]], *task);
+}
+
+/* --- receiving --- */
+
+/* Adds a piece; the whole, off the list, once it is complete. NULL with KAP_OK: more is to come. */
+static enum kap_status add_piece(struct kap_transfer *h, struct kap_str from, const Kap__Rpc__TaskPiece *piece,
+                                 struct transfer_session **ret, struct kap_error *err)
+{
+    *ret = NULL;
+    struct transfer_session *t = transfer_session_find(h->incoming, from, piece->transfer);
+    if (!t && piece->offset == 0)
+        t = transfer_session_new(&h->incoming, piece->transfer, from, kap_pb_str(piece->task->id));
+    if (!t || piece->offset != t->bytes.n || piece->offset + piece->data.len > piece->size)
+        return kap_fail(err, KAP_EINVAL, "a piece of a checkpoint does not follow the one before");
+    kap_buf_add(&t->bytes, kap_pb_str(piece->data));
+    t->until_ns = transfer_now(h) + TRANSFER_SESSION_NS;
+    if (t->bytes.n < piece->size)
+        return KAP_OK;
+    transfer_session_unlink(&h->incoming, t);
+    *ret = t;
+    return KAP_OK;
+}
+
+enum kap_status transfer_keep_copy(void *state_transfer, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                   struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+{
+    struct kap_transfer *h = state_transfer;
+    const Kap__Rpc__TaskPiece *piece = call->piece;
+    if (!h->tasks || !piece || !piece->task || piece->task->id.len == 0)
+        return kap_fail(err, KAP_EINVAL, "no task was named");
+    struct transfer_session *whole;
+    kap_lock(&h->lock);
+    enum kap_status st = add_piece(h, from, piece, &whole, err);
+    kap_unlock(&h->lock);
+    if (!whole)
+        return st;
+    struct kap_saved_task copy = { kap_str(whole->id), kap_buf_str(&whole->bytes), piece->task->run_ns,
+                                   piece->task->graph, piece->position_ns,         piece->input_ns };
+    st = fits_logs(h, from, &copy) ? kap_tasks_keep_copy(h->tasks, &copy, err)
+                                   : kap_fail(err, KAP_ETIMEOUT, "this member was not in step with that checkpoint");
+    transfer_session_free(whole);
+    kap_lock(&h->lock);
+    h->stats.copies_kept += st == KAP_OK;
+    kap_unlock(&h->lock);
+    return st;
+}

@@ -1,0 +1,175 @@
+/* Tasks that have missed input: those of a process that has just started, and of a member that has joined a view. */
+#include "cluster/transfer/transfer_impl.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "net/rpc/wire.h"
+#include "tasks/checkpoint.h"
+
+#define OUTLIVED KAP_STR("others-went-on") /* is there after a stop that others outlived */
+#define STOPPED KAP_STR("received-points") /* begins with the time of the last stop */
+#define GAP_NS KAP_S                       /* An input log that leaves out points does so for at least this long. */
+
+/* --- over a restart --- */
+
+static void commit(struct kap_transfer *h, struct kap_str name, struct kap_str bytes)
+{
+    KAP_AUTO_FREE char *temporary = NULL;
+    struct kap_error err;
+    if (kap_checkpoint_write(h->opts.data_dir, name, 0, bytes, 0, &temporary, &err) != KAP_OK ||
+        kap_checkpoint_commit(h->opts.data_dir, name, temporary, &err) != KAP_OK)
+        kap_log(KAP_LOG_WARN, "cluster", "cannot note that this member has stopped", kap_kv_s("err", err.msg));
+}
+
+void kap_transfer_keep(struct kap_transfer *h)
+{
+    const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
+    struct kap_peer other;
+    if (kap_peers_list(h->opts.peers, &other, 1) == 0)
+        return;
+    commit(h, STOPPED, kap_strn((const char *)&position_ns, sizeof position_ns));
+    if (transfer_somebody_stays(h))
+        commit(h, OUTLIVED, KAP_STR("1"));
+}
+
+/* Once: after a crash nothing of the kind is known. */
+static bool take_note(struct kap_transfer *h, struct kap_str name, struct kap_buf *ret)
+{
+    struct kap_error err;
+    bool changed;
+    kap_buf_reset(ret);
+    const bool is_there = kap_checkpoint_read(h->opts.data_dir, name, 0, ret, &changed, &err) == KAP_OK;
+    if (is_there)
+        kap_checkpoint_remove(h->opts.data_dir, name);
+    return is_there;
+}
+
+/* By how much the input log counts as older, if it has a gap after the checkpoint of a task. A start of all members looks like
+ * a gap in each log, so a later gap must weigh more than an earlier one. */
+static int64_t gap_penalty(struct kap_transfer *h)
+{
+    const struct kap_input_log_stats log = kap_input_log_stats(h->opts.log);
+    const int64_t span_ns = kap_input_log_unsaved_span(h->opts.checkpoint_interval_ns);
+    const int64_t end_ns = KAP_MIN(log.was_complete_after_ns, log.last_ns), age_ns = log.last_ns - end_ns;
+    for (const struct waiting_task *s = h->waiting_tasks; s && age_ns < span_ns; s = s->next)
+        if (KAP_MAX(kap_tasks_saved_position(h->tasks, kap_str(s->id)), s->state_since_ns) < end_ns)
+            return (span_ns - age_ns) / (span_ns / GAP_NS);
+    return 0;
+}
+
+int64_t kap_transfer_logged_position(const struct kap_transfer *h)
+{
+    return h->opts.log ? kap_input_log_stats(h->opts.log).last_ns - h->penalty_ns : 0;
+}
+
+void transfer_recall(struct kap_transfer *h)
+{
+    const struct kap_transfer_options *o = &h->opts;
+    KAP_AUTO_BUF struct kap_buf note = { 0 };
+    int64_t stopped_ns = 0;
+    h->outlived = take_note(h, OUTLIVED, &note);
+    if (take_note(h, STOPPED, &note) && note.n >= sizeof stopped_ns)
+        memcpy(&stopped_ns, note.p, sizeof stopped_ns);
+    h->penalty_ns = o->log && !stopped_ns ? gap_penalty(h) : 0;
+    atomic_store(&h->state_ns, h->waiting_tasks ? KAP_MAX(stopped_ns, kap_transfer_logged_position(h)) : 0);
+    struct kap_recovery *recovery = h->waiting_tasks
+                                        ? kap_input_log_plan_restart(o->log, o->checkpoint_interval_ns, false)
+                                        : NULL;
+    for (struct waiting_task *s = h->waiting_tasks; s; s = s->next) {
+        s->is_restart = s->has_recovery = true;
+        s->recovery = kap_recovery_ref(recovery);
+        s->outputs_known_ns = o->feed.loaded_responses(o->feed.ctx);
+    }
+    kap_recovery_unref(recovery);
+}
+
+/* --- after joining a view --- */
+
+enum kap_status kap_transfer_take_input(struct kap_transfer *h, const char *member, int64_t position_ns,
+                                        struct kap_str request, struct kap_buf *ret, struct kap_error *err)
+{
+    Kap__Rpc__TaskPiece ask = KAP__RPC__TASK_PIECE__INIT;
+    ask.position_ns = position_ns;
+    ask.data = kap_pb(request);
+    do
+        KAP_TRY(transfer_take_piece(h, member, KAP__RPC__PEER_CALL__KIND__INPUT, &ask, ret, err));
+    while (ret->n < ask.size);
+    return KAP_OK;
+}
+
+void kap_transfer_stop_replicas(struct kap_transfer *h)
+{
+    kap_lock(&h->lock);
+    h->has_missed = h->wake = true;
+    pthread_cond_broadcast(&h->woken);
+    while (h->has_missed && !h->stopping)
+        kap_cond_wait(&h->woken, &h->lock);
+    kap_unlock(&h->lock);
+}
+
+bool kap_transfer_has_waiting_tasks(struct kap_transfer *h)
+{
+    kap_lock(&h->lock);
+    const bool has_some = h->stats.seeking > 0;
+    kap_unlock(&h->lock);
+    return has_some;
+}
+
+struct running {
+    struct kap_tasks *tasks;
+    struct waiting_task **v;
+    size_t n, cap;
+};
+
+static void note_running(void *ctx, const struct kap_task_input *in)
+{
+    struct running *r = ctx;
+    if (in->presence < KAP_TASK_PRESENT && !kap_tasks_here(r->tasks, in->id).starts)
+        return;
+    KAP_GROW(r->v, r->cap, r->n + 1);
+    r->v[r->n] = KAP_NEW(struct waiting_task);
+    *r->v[r->n++] = (struct waiting_task){
+        .id = kap_strndup(in->id.p, in->id.n),
+    }; /* The others may have changed it meanwhile. */
+}
+
+/* The tasks that other members run too, also those that are no longer placed here: their outputs would be wrong after the gap.
+ * Either side may be in the middle of a change of the task. */
+static void seek_all(struct kap_transfer *h)
+{
+    struct running r = { .tasks = h->tasks };
+    size_t nheard = 0, n = 0;
+    kap_tasks_each_enabled(h->tasks, note_running, &r);
+    if (r.n > 0)
+        (void)transfer_find_donors(h, r.v, r.n, &nheard);
+    for (size_t i = 0; i < r.n; i++) {
+        if (r.v[i]->donor[0] || r.v[i]->has_next_donor) {
+            kap_tasks_seek_again(h->tasks, kap_str(r.v[i]->id));
+            h->opts.gave_up_state(h->opts.ctx, kap_str(r.v[i]->id));
+            n++;
+        }
+        transfer_waiting_task_free(r.v[i]);
+    }
+    kap_free(r.v);
+    if (n == 0)
+        return;
+    kap_log(KAP_LOG_WARN, "cluster", "points were missed: tasks take their state from another member",
+            kap_kv_i("tasks", (int64_t)n));
+}
+
+void transfer_see_to_missed(struct kap_transfer *h)
+{
+    size_t seeking;
+    kap_lock(&h->lock);
+    const bool has_missed = h->has_missed;
+    kap_unlock(&h->lock);
+    if (!has_missed)
+        return;
+    seek_all(h);
+    transfer_take_arrived(h);
+    kap_free((void *)transfer_all_waiting_tasks(h, &seeking)); /* Their input is held from now on. */
+    kap_lock(&h->lock);
+    h->has_missed = false;
+    pthread_cond_broadcast(&h->woken);
+    kap_unlock(&h->lock);
+}

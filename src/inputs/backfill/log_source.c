@@ -1,0 +1,241 @@
+#include "inputs/backfill/log_source.h"
+
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "inputs/log/own_series.h"
+#include "inputs/log/reader.h"
+
+struct part { /* the points of a series in one hour */
+    struct kap_pack pack;
+    bool is_unsorted;
+};
+
+struct series {
+    const struct kap_series *of;
+    const struct kap_past_source *source;
+    struct part *parts;   /* by hour, while hours are read; NULL: it has no points in them */
+    int64_t latest_ns[2]; /* the newest first; INT64_MIN: none */
+};
+
+struct kap_past_log {
+    const struct kap_past_query *q;
+    struct kap_log_reader *reader; /* NULL: there is no log */
+    struct kap_own_series own;
+    struct kap_map *series; /* by family and tags: the same series may be written with its tags in any order */
+    struct series **by_id;
+    size_t nids;
+    /* of the present scan */
+    int64_t from_ns, to_ns;
+    void (*take)(struct kap_past_log *l, const struct kap_line_batch *b, size_t i);
+    int64_t first_ns, last_ns;
+    size_t nhours;
+    struct series **found; /* in the order of their first points */
+    size_t nfound, found_cap;
+    struct kap_field *fields;
+    size_t fields_cap;
+};
+
+/* --- scanning --- */
+
+static const struct kap_past_source *find_source(const struct kap_past_query *q, struct kap_str db, struct kap_str rp,
+                                                 struct kap_str measurement)
+{
+    for (const struct kap_past_source *s = q->sources; s < q->sources + q->nsources; s++)
+        if (kap_str_eq(s->db, db) && kap_str_eq(s->rp, rp) &&
+            (s->measurement.n == 0 || kap_str_eq(s->measurement, measurement)))
+            return s;
+    return NULL;
+}
+
+static const struct kap_source *source_of(void *ctx, const struct kap_logged_family *f)
+{
+    struct kap_past_log *l = ctx;
+    return find_source(l->q, f->db, f->rp, f->name) ? kap_own_series_source(&l->own, f->db, f->rp) : NULL;
+}
+
+static struct series *find_series(struct kap_past_log *l, const struct kap_series *of)
+{
+    const struct kap_family *f = of->family;
+    const uint64_t identity[] = { (uintptr_t)f, kap_series_tags(of)->hash };
+    const struct kap_str key = kap_strn((const char *)identity, sizeof identity);
+    struct series *s = kap_map_get(l->series, key);
+    if (s)
+        return s;
+    s = KAP_NEW(struct series);
+    *s = (struct series){
+        .of = of,
+        .source = find_source(l->q, kap_sym_str(f->source->db), kap_sym_str(f->source->rp), kap_sym_str(f->name)),
+        .latest_ns = { INT64_MIN, INT64_MIN },
+    };
+    kap_map_put(l->series, key, s);
+    return s;
+}
+
+static struct series *series_of(struct kap_past_log *l, const struct kap_line_point *p)
+{
+    size_t n = l->nids;
+    KAP_GROW(l->by_id, l->nids, (size_t)p->series_id + 1);
+    for (; n < l->nids; n++)
+        l->by_id[n] = NULL;
+    if (!l->by_id[p->series_id])
+        l->by_id[p->series_id] = find_series(l, p->series);
+    return l->by_id[p->series_id];
+}
+
+static bool take_points(void *ctx, int64_t arrived_ns, struct kap_line_batch *b)
+{
+    struct kap_past_log *l = ctx;
+    for (size_t i = 0; i < b->n; i++)
+        if (b->points[i].time_ns >= l->from_ns && b->points[i].time_ns < l->to_ns)
+            l->take(l, b, i);
+    return !l->q->cancel || !atomic_load(l->q->cancel);
+}
+
+static void scan(struct kap_past_log *l, int64_t from_ns, int64_t to_ns,
+                 void (*take)(struct kap_past_log *l, const struct kap_line_batch *b, size_t i))
+{
+    l->from_ns = KAP_MAX(from_ns, l->q->from_ns);
+    l->to_ns = KAP_MIN(to_ns, l->q->to_ns);
+    l->take = take;
+    if (l->reader && l->from_ns < l->to_ns)
+        kap_log_reader_points(l->reader,
+                              &(struct kap_log_query){ l->own.cache, source_of, l, l->from_ns, l->to_ns - 1,
+                                                       .until_ns = l->q->log_until_ns },
+                              take_points);
+}
+
+/* --- hours --- */
+
+static bool is_needed(const struct kap_past_source *s, const struct kap_sym *name)
+{
+    for (size_t i = 0; i < s->nfields; i++)
+        if (s->fields[i] == name)
+            return true;
+    return s->nfields == 0;
+}
+
+/* A point without a needed field keeps its first one, as each point has a field. */
+static void pack_point(struct kap_past_log *l, const struct kap_line_batch *b, size_t i)
+{
+    struct kap_line_room room;
+    struct kap_point p;
+    struct series *s = series_of(l, &b->points[i]);
+    size_t n = 0;
+    kap_line_batch_point(b, i, &room, &p);
+    KAP_GROW(l->fields, l->fields_cap, p.nfields);
+    for (uint32_t k = 0; k < p.nfields; k++)
+        if (is_needed(s->source, p.fields[k].key))
+            l->fields[n++] = p.fields[k];
+    if (!s->parts) {
+        s->parts = KAP_ARRAY(struct part, l->nhours);
+        KAP_GROW(l->found, l->found_cap, l->nfound + 1);
+        l->found[l->nfound++] = s;
+    }
+    struct part *part = &s->parts[(p.time_ns - l->first_ns) / KAP_HOUR];
+    part->is_unsorted |= part->pack.points && p.time_ns < part->pack.last.time_ns;
+    kap_pack_add(&part->pack, p.time_ns, n ? l->fields : p.fields, n ? n : KAP_MIN(p.nfields, 1U));
+}
+
+void kap_past_log_hours(struct kap_past_log *l, int64_t first_ns, struct kap_past_points *const *hours, size_t n)
+{
+    l->first_ns = first_ns;
+    l->nhours = n;
+    l->nfound = 0;
+    scan(l, first_ns, first_ns + (int64_t)n * KAP_HOUR, pack_point);
+    for (size_t i = 0; i < l->nfound; i++) {
+        struct series *s = l->found[i];
+        const struct kap_family *f = s->of->family;
+        const struct kap_point of = {
+            .db = f->source->db, .rp = f->source->rp, .name = f->name, .tags = kap_series_tags(s->of)
+        };
+        for (size_t hour = 0; hour < n; hour++)
+            kap_past_points_add_logged(hours[hour], &of, &s->parts[hour].pack, !s->parts[hour].is_unsorted);
+        kap_free(KAP_STEAL(s->parts));
+    }
+}
+
+/* --- times --- */
+
+static void note_extent(struct kap_past_log *l, const struct kap_line_batch *b, size_t i)
+{
+    l->first_ns = KAP_MIN(l->first_ns, b->points[i].time_ns);
+    l->last_ns = KAP_MAX(l->last_ns, b->points[i].time_ns);
+}
+
+bool kap_past_log_extent(struct kap_past_log *l, int64_t from_ns, int64_t to_ns, int64_t *ret_first_ns,
+                         int64_t *ret_last_ns)
+{
+    l->first_ns = INT64_MAX;
+    l->last_ns = INT64_MIN;
+    scan(l, from_ns, to_ns, note_extent);
+    *ret_first_ns = l->first_ns;
+    *ret_last_ns = l->last_ns;
+    return l->first_ns <= l->last_ns;
+}
+
+static bool note_spans(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans, size_t n)
+{
+    struct kap_past_log *l = ctx;
+    for (const struct kap_logged_span *s = spans; s < spans + n; s++)
+        if (s->points && s->family < names->nfamilies && names->families[s->family].source)
+            l->last_ns = KAP_MAX(l->last_ns, s->newest_ns);
+    return l->last_ns < l->q->now_ns;
+}
+
+int64_t kap_past_log_newest(struct kap_past_log *l)
+{
+    l->last_ns = INT64_MIN;
+    if (l->reader)
+        kap_log_reader_names(l->reader, &(struct kap_log_query){ l->own.cache, source_of, l, INT64_MIN, INT64_MAX },
+                             note_spans);
+    return l->last_ns;
+}
+
+static void note_latest(struct kap_past_log *l, const struct kap_line_batch *b, size_t i)
+{
+    int64_t *latest_ns = series_of(l, &b->points[i])->latest_ns;
+    const int64_t time_ns = b->points[i].time_ns;
+    if (time_ns != latest_ns[0])
+        latest_ns[1] = KAP_MAX(latest_ns[1], KAP_MIN(latest_ns[0], time_ns));
+    latest_ns[0] = KAP_MAX(latest_ns[0], time_ns);
+}
+
+int64_t kap_past_log_interval(struct kap_past_log *l)
+{
+    int64_t longest_ns = 0;
+    void *value;
+    scan(l, INT64_MIN, INT64_MAX, note_latest);
+    for (size_t at = 0; kap_map_next(l->series, &at, NULL, &value);) {
+        const struct series *s = value;
+        if (s->latest_ns[1] != INT64_MIN)
+            longest_ns = KAP_MAX(longest_ns, s->latest_ns[0] - s->latest_ns[1]);
+    }
+    return longest_ns;
+}
+
+/* --- life --- */
+
+struct kap_past_log *kap_past_log_open(const struct kap_past_query *q)
+{
+    struct kap_past_log *l = KAP_NEW(struct kap_past_log);
+    *l = (struct kap_past_log){ .q = q,
+                                .reader = q->log ? kap_log_reader_open(q->log) : NULL,
+                                .series = kap_map_new() };
+    kap_own_series_init(&l->own);
+    return l;
+}
+
+void kap_past_log_close(struct kap_past_log *l)
+{
+    void *series;
+    for (size_t at = 0; kap_map_next(l->series, &at, NULL, &series);)
+        kap_free(series);
+    kap_map_free(l->series);
+    kap_free((void *)l->by_id);
+    kap_free((void *)l->found);
+    kap_free(l->fields);
+    kap_own_series_done(&l->own);
+    kap_log_reader_close(l->reader);
+    kap_free(l);
+}

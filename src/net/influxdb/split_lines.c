@@ -1,0 +1,62 @@
+#include "net/influxdb/split_lines.h"
+
+#include "base/data/line.h"
+#include "base/number.h"
+
+/* With its newline. */
+static size_t first_line(struct kap_str s)
+{
+    bool fields = false, quoted = false; /* quotes mean nothing before the first space */
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.p[i] == '\\')
+            i++;
+        else if (s.p[i] == ' ')
+            fields = true;
+        else if (s.p[i] == '"' && fields)
+            quoted = !quoted;
+        else if (s.p[i] == '\n' && !quoted)
+            return i + 1;
+    }
+    return s.n;
+}
+
+size_t kap_cut_lines(struct kap_str lines, size_t most, int64_t *ret_lines)
+{
+    size_t end = 0;
+    *ret_lines = 0;
+    while (end < lines.n) {
+        const size_t line = first_line(kap_strn(lines.p + end, lines.n - end));
+        if (end && end + line > most)
+            break;
+        end += line;
+        ++*ret_lines;
+    }
+    return end;
+}
+
+struct kap_str kap_take_line(struct kap_str *lines)
+{
+    const struct kap_str line = kap_strn(lines->p, first_line(*lines));
+    *lines = kap_strn(lines->p + line.n, lines->n - line.n);
+    return line;
+}
+
+void kap_add_lines_in_ns(struct kap_buf *out, struct kap_str lines, struct kap_str precision)
+{
+    const int64_t unit_ns = kap_line_precision(precision);
+    while (lines.n && unit_ns > 1) {
+        const struct kap_str line = kap_take_line(&lines);
+        const char *space = memrchr(line.p, ' ', line.n);
+        const size_t at = space ? (size_t)(space + 1 - line.p) : line.n;
+        int64_t time;
+        if (kap_str_to_i64(kap_str_trim(kap_strn(line.p + at, line.n - at)), &time) &&
+            !__builtin_mul_overflow(time, unit_ns, &time)) {
+            kap_buf_addn(out, line.p, at);
+            kap_number_i64(out, time);
+            kap_buf_addc(out, '\n');
+        } else {
+            kap_buf_add(out, line);
+        }
+    }
+    kap_buf_add(out, lines);
+}

@@ -1,0 +1,135 @@
+#include "protocol/members/join_token.h"
+
+#include "base/buf.h"
+#include "base/lock.h"
+#include "base/mem.h"
+#include "base/random.h"
+#include "base/uuid.h"
+
+#include <ctype.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <stdio.h>
+
+enum { KEPT = 8, TOKEN_BYTES = 16 };
+/* After the proof, any member of that cluster may inform the server that it was added: the adding member may fail
+ * in that moment. */
+#define AGREED_NS (INT64_C(600) * 1000000000)
+
+struct kap_join_tokens {
+    const struct kap_clock *clock;
+    kap_mutex lock;
+    struct {
+        char text[KAP_JOIN_TOKEN_LEN + 1];
+        int64_t until_ns; /* 0: none */
+    } tokens[KEPT];
+    struct {
+        kap_uuid cluster_id;
+        int64_t until_ns;
+    } agreed[KEPT];
+    size_t ntokens, nagreed; /* so far */
+};
+
+struct kap_join_tokens *kap_join_tokens_new(const struct kap_clock *clock)
+{
+    struct kap_join_tokens *c = KAP_NEW(struct kap_join_tokens);
+    c->clock = clock;
+    kap_mutex_init(&c->lock, "members/consent");
+    return c;
+}
+
+void kap_join_tokens_free(struct kap_join_tokens *c)
+{
+    if (!c)
+        return;
+    kap_mutex_destroy(&c->lock);
+    OPENSSL_cleanse(c, sizeof *c);
+    kap_free(c);
+}
+
+void kap_join_tokens_create(struct kap_join_tokens *c, char ret[KAP_JOIN_TOKEN_LEN + 1])
+{
+    unsigned char random[TOKEN_BYTES];
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_random_system(random, sizeof random);
+    for (size_t i = 0; i < sizeof random; i++)
+        kap_buf_addf(&text, "%s%02x", i && i % 2 == 0 ? "-" : "", random[i]);
+    memcpy(ret, text.p, KAP_JOIN_TOKEN_LEN + 1);
+    kap_lock(&c->lock);
+    const size_t at = c->ntokens++ % KEPT;
+    memcpy(c->tokens[at].text, ret, KAP_JOIN_TOKEN_LEN + 1);
+    c->tokens[at].until_ns = kap_clock_mono(c->clock) + KAP_JOIN_TOKEN_NS;
+    kap_unlock(&c->lock);
+}
+
+static void add_part(struct kap_buf *out, struct kap_str s)
+{
+    kap_buf_addf(out, "%zu:", s.n); /* so that parts cannot be shifted into each other */
+    kap_buf_add(out, s);
+}
+
+void kap_join_prove(struct kap_str token, const struct kap_join *join, unsigned char ret[KAP_JOIN_PROOF_BYTES])
+{
+    KAP_AUTO_BUF struct kap_buf secret = { 0 }, said = { 0 };
+    unsigned n = KAP_JOIN_PROOF_BYTES;
+    for (size_t i = 0; i < token.n; i++)
+        if (isalnum((unsigned char)token.p[i]))
+            kap_buf_addc(&secret, (char)tolower((unsigned char)token.p[i]));
+    kap_buf_adds(&said, join->asks ? "kapacitor ask 1\n" : "kapacitor join 1\n");
+    add_part(&said, join->cluster_id);
+    add_part(&said, join->adder_key);
+    add_part(&said, join->member_key);
+    HMAC(EVP_sha256(), secret.n ? secret.p : "", (int)secret.n, (const unsigned char *)said.p, said.n, ret, &n);
+    if (secret.n)
+        OPENSSL_cleanse(secret.p, secret.n);
+}
+
+void kap_join_secret(struct kap_str secret, char ret[KAP_JOIN_SECRET_LEN + 1])
+{
+    enum { ROUNDS = 100000 };
+    static const unsigned char salt[] = "kapacitor cluster";
+    unsigned char bytes[KAP_JOIN_SECRET_LEN / 2];
+    PKCS5_PBKDF2_HMAC(secret.p, (int)secret.n, salt, sizeof salt - 1, ROUNDS, EVP_sha256(), sizeof bytes, bytes);
+    for (size_t i = 0; i < sizeof bytes; i++)
+        snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
+    OPENSSL_cleanse(bytes, sizeof bytes);
+}
+
+bool kap_join_is_proved(struct kap_str token, const struct kap_join *join, struct kap_str proof)
+{
+    unsigned char wanted[KAP_JOIN_PROOF_BYTES];
+    if (token.n == 0 || proof.n != sizeof wanted)
+        return false;
+    kap_join_prove(token, join, wanted);
+    return CRYPTO_memcmp(wanted, proof.p, sizeof wanted) == 0;
+}
+
+/* Under the lock. Uses the token up. */
+static bool proves_token(struct kap_join_tokens *c, const struct kap_join *join, struct kap_str proof, int64_t now_ns)
+{
+    for (size_t i = 0; i < KEPT; i++) {
+        if (c->tokens[i].until_ns <= now_ns || !kap_join_is_proved(kap_str(c->tokens[i].text), join, proof))
+            continue;
+        OPENSSL_cleanse(&c->tokens[i], sizeof c->tokens[i]);
+        return true;
+    }
+    return false;
+}
+
+bool kap_join_tokens_has(struct kap_join_tokens *c, const struct kap_join *join, struct kap_str proof)
+{
+    const int64_t now_ns = kap_clock_mono(c->clock);
+    bool has = false;
+    kap_lock(&c->lock);
+    for (size_t i = 0; i < KEPT && !has; i++)
+        has = c->agreed[i].until_ns > now_ns && kap_str_is(join->cluster_id, c->agreed[i].cluster_id);
+    if (!has && join->cluster_id.n == KAP_UUID_LEN && proves_token(c, join, proof, now_ns)) {
+        const size_t at = c->nagreed++ % KEPT;
+        memcpy(c->agreed[at].cluster_id, join->cluster_id.p, KAP_UUID_LEN);
+        c->agreed[at].until_ns = now_ns + AGREED_NS;
+        has = true;
+    }
+    kap_unlock(&c->lock);
+    return has;
+}

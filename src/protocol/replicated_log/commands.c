@@ -1,0 +1,127 @@
+/* Requests of any member to the driver of the leader. A member keeps each one until a leader has executed it. */
+#include "protocol/replicated_log/impl.h"
+
+enum { COMMANDS_MAX = 100000 }; /* pending ones of this member */
+
+static struct command *add(struct command_queue *q, uint64_t process, uint64_t number, struct kap_str bytes)
+{
+    struct command *c = kap_alloc(sizeof *c + bytes.n);
+    *c = (struct command){ .process = process, .number = number, .n = bytes.n };
+    if (bytes.n)
+        memcpy(c->bytes, bytes.p, bytes.n);
+    *(q->last ? &q->last->next : &q->first) = c;
+    q->last = c;
+    q->n++;
+    return c;
+}
+
+static void drop_first(struct command_queue *q)
+{
+    struct command *c = q->first;
+    q->first = c->next;
+    if (!q->first)
+        q->last = NULL;
+    q->n--;
+    kap_free(c);
+}
+
+static void drop_all(struct command_queue *q)
+{
+    while (q->first)
+        drop_first(q);
+}
+
+static void executed(struct kap_replog *d, uint64_t number)
+{
+    while (d->commands.own.first && d->commands.own.first->number <= number) {
+        if (d->commands.unsent == d->commands.own.first)
+            d->commands.unsent = d->commands.unsent->next;
+        drop_first(&d->commands.own);
+    }
+    if (d->io.executed)
+        d->io.executed(d->io.ctx, number);
+}
+
+uint64_t kap_replog_command(struct kap_replog *d, struct kap_str command)
+{
+    if (d->commands.own.n >= COMMANDS_MAX)
+        return 0;
+    delivery_input(d);
+    const struct command *c = add(&d->commands.own, d->process, ++d->commands.number, command);
+    if (!d->commands.unsent)
+        d->commands.unsent = c;
+    return c->number;
+}
+
+/* The leader of a new view may not have the commands: it is another member, or has stopped leading in between. */
+void commands_tick(struct kap_replog *d)
+{
+    struct peer *leader = view_leader(d);
+    if (d->view.role != LEADS)
+        drop_all(&d->commands.received);
+    if (!leader)
+        return;
+    if (d->commands.view != d->view.number)
+        d->commands.unsent = d->commands.own.first;
+    d->commands.view = d->view.number;
+    for (; d->commands.unsent; d->commands.unsent = d->commands.unsent->next) {
+        KAP_AUTO_BUF struct kap_buf b = { 0 };
+        put_number(&b, d->commands.unsent->number);
+        put_number(&b, d->view.number);
+        kap_buf_addn(&b, d->commands.unsent->bytes, d->commands.unsent->n);
+        link_part(leader, PART_COMMAND, kap_buf_str(&b));
+    }
+}
+
+void commands_on_command(struct kap_replog *d, const struct peer *from, struct reader *r)
+{
+    const uint64_t number = get_number(r), view = get_number(r);
+    /* A command from before this member led would overtake earlier ones, which are all sent again. */
+    if (!r->bad && d->view.role == LEADS && view >= d->view.leads_from)
+        (void)add(&d->commands.received, from->contact.process, number, r->in);
+}
+
+void commands_on_executed(struct kap_replog *d, struct reader *r)
+{
+    const uint64_t number = get_number(r);
+    if (!r->bad)
+        executed(d, number);
+}
+
+static const struct command *first_command(const struct kap_replog *d)
+{
+    return d->commands.own.first ? d->commands.own.first : d->commands.received.first;
+}
+
+bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret)
+{
+    const struct command *c;
+    while ((c = first_command(d)) && c->n == 0 && d->view.role == LEADS) /* see kap_replog_flush() */
+        kap_replog_command_done(d);
+    if (!c || !kap_replog_decides(d))
+        return false;
+    *ret = kap_strn(c->bytes, c->n);
+    return true;
+}
+
+void kap_replog_command_done(struct kap_replog *d)
+{
+    if (d->commands.own.first) {
+        executed(d, d->commands.own.first->number);
+        return;
+    }
+    const struct command *c = d->commands.received.first;
+    struct peer *from = peer_of_process(d, c->process);
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    put_number(&b, c->number);
+    if (from)
+        link_part(from, PART_EXECUTED, kap_buf_str(&b));
+    drop_first(&d->commands.received);
+    delivery_input(d);
+}
+
+void commands_done(struct kap_replog *d)
+{
+    drop_all(&d->commands.own);
+    drop_all(&d->commands.received);
+}

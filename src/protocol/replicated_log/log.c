@@ -1,0 +1,452 @@
+/* The log: the leader writes the entries, and all members of the view apply them in the same order. An entry
+ * changes records, pending events and the states of event IDs. Members keep an entry until all have it, as the next
+ * leader may have to send it. */
+#include "protocol/replicated_log/impl.h"
+
+/* ---- the terms of the log ---- */
+
+void terms_add(struct term *terms, size_t *n, struct term term)
+{
+    if (*n == TERMS_MAX)
+        memmove(terms, terms + 1, --*n * sizeof *terms);
+    terms[(*n)++] = term;
+}
+
+void put_terms(const struct kap_replog *d, struct kap_buf *b)
+{
+    put_number(b, d->log.nterms);
+    for (size_t i = 0; i < d->log.nterms; i++) {
+        put_number(b, d->log.terms[i].number);
+        put_word(b, d->log.terms[i].leader);
+        put_number(b, d->log.terms[i].from);
+    }
+}
+
+size_t get_terms(struct reader *r, struct term *ret)
+{
+    const uint64_t n = get_number(r);
+    size_t have = 0;
+    for (uint64_t i = 0; i < n && !r->bad; i++) {
+        const uint64_t number = get_number(r), leader = get_word(r);
+        const struct term term = { number, leader, get_number(r) };
+        if (have < TERMS_MAX)
+            ret[have++] = term;
+    }
+    return have;
+}
+
+void log_begin_term(struct kap_replog *d, struct term term)
+{
+    /* After a start the log ends at the stored position, which may be before the latest terms. These have no entries
+     * here if this member continues the log by itself. */
+    for (size_t i = 0; i < d->log.nterms; i++)
+        d->log.terms[i].from = KAP_MIN(d->log.terms[i].from, term.from);
+    terms_add(d->log.terms, &d->log.nterms, term);
+    d->log.restarted = false;
+    if (d->view.n > 1 && view_has(d, d->process))
+        d->log.lacks_from = 0;
+}
+
+void log_set_terms(struct kap_replog *d, const struct term *terms, size_t n, bool incomplete)
+{
+    memcpy(d->log.terms, terms, n * sizeof *terms);
+    d->log.nterms = n;
+    d->log.incomplete = incomplete;
+}
+
+/* ---- what this member may lack ---- */
+
+void log_set_incomplete(struct kap_replog *d, bool incomplete)
+{
+    d->log.incomplete = incomplete;
+}
+
+void log_note_restart(struct kap_replog *d)
+{
+    d->log.restarted = true;
+}
+
+void log_note_stop(struct kap_replog *d, int64_t wall_ns)
+{
+    d->log.stopped_ns = wall_ns;
+}
+
+void log_drop_pending(struct kap_replog *d)
+{
+    lead_end(d); /* a follower may be making an attempt for the leader */
+    if (d->pending.oldest)
+        d->log.lacks_from = d->pending.oldest->index;
+    while (d->pending.oldest)
+        pending_drop(d, d->pending.oldest);
+}
+
+/* ---- when entries were written ---- */
+
+void log_tick(struct kap_replog *d)
+{
+    const struct log_sample *latest = &d->log.samples[(d->log.nsamples + LOG_SAMPLES - 1) % LOG_SAMPLES];
+    if (d->log.nsamples == 0 || d->now - latest->at >= KAP_S)
+        d->log.samples[d->log.nsamples++ % LOG_SAMPLES] = (struct log_sample){ d->now, d->log.last };
+}
+
+uint64_t log_last_at(const struct kap_replog *d, int64_t at)
+{
+    uint64_t last = UINT64_MAX;
+    for (size_t i = 0; i < KAP_MIN(d->log.nsamples, (size_t)LOG_SAMPLES); i++)
+        if (d->log.samples[i].at >= at)
+            last = KAP_MIN(last, d->log.samples[i].last);
+    return last;
+}
+
+/* ---- entries ---- */
+
+enum { BLOCK_BYTES = 16 << 10 };
+
+static void keep(struct kap_replog *d, uint64_t index, struct kap_str entry)
+{
+    struct log_block *b = d->log.newest;
+    if (!b || b->entries.n + NUMBER_BYTES + entry.n >= BLOCK_BYTES) {
+        b = KAP_NEW(struct log_block);
+        kap_buf_reserve(&b->entries, BLOCK_BYTES - 1);
+        *(d->log.newest ? &d->log.newest->next : &d->log.oldest) = b;
+        d->log.newest = b;
+    }
+    put_text(&b->entries, entry);
+    b->last = index;
+}
+
+void log_trim(struct kap_replog *d, uint64_t upto)
+{
+    while (d->log.oldest && d->log.oldest->last <= upto) {
+        struct log_block *b = d->log.oldest;
+        d->log.oldest = b->next;
+        kap_buf_done(&b->entries);
+        kap_free(b);
+    }
+    if (!d->log.oldest)
+        d->log.newest = NULL;
+}
+
+void log_restart_at(struct kap_replog *d, uint64_t last)
+{
+    log_trim(d, UINT64_MAX);
+    d->log.last = last;
+    d->log.nterms = d->log.nsamples = 0;
+    d->log.lacks_from = 0;
+}
+
+void log_skip(struct kap_replog *d)
+{
+    d->log.last++;
+}
+
+void log_send_after(struct kap_replog *d, struct peer *to, enum part part, uint64_t index)
+{
+    for (const struct log_block *b = d->log.oldest; b; b = b->next)
+        for (struct reader r = { .in = kap_buf_str(&b->entries) }; b->last > index && r.in.n;) {
+            const struct kap_str entry = get_text(&r);
+            if (get_number(&(struct reader){ .in = entry }) > index)
+                link_part(to, part, entry);
+        }
+}
+
+bool kap_replog_is_read(const struct kap_replog *d)
+{
+    return d->view.n > 1 || sync_is_under_way(d);
+}
+
+struct kap_buf *log_begin_entry(struct kap_replog *d, enum log_kind kind)
+{
+    d->log.last++;
+    if (!kap_replog_is_read(d))
+        return NULL;
+    kap_buf_reset(&d->log.entry);
+    put_number(&d->log.entry, d->log.last);
+    kap_buf_addc(&d->log.entry, (char)kind);
+    return &d->log.entry;
+}
+
+void log_end_entry(struct kap_replog *d)
+{
+    const struct kap_str entry = kap_buf_str(&d->log.entry);
+    keep(d, d->log.last, entry);
+    for (size_t i = 0; i < d->npeers; i++)
+        if (view_has(d, d->peers[i].contact.process) || sync_takes_log(&d->peers[i]))
+            link_part(&d->peers[i], PART_LOG_ENTRY, entry);
+}
+
+void log_append(struct kap_replog *d, enum log_kind kind, struct kap_str body)
+{
+    struct kap_buf *entry = log_begin_entry(d, kind);
+    if (!entry)
+        return;
+    kap_buf_add(entry, body);
+    log_end_entry(d);
+}
+
+/* ---- what an entry changes ---- */
+
+enum {
+    TELLS_CHANGES = 1,
+    AGAIN = 2,
+    OF_BATCH = 4,
+    IS_DECIDED = 8,
+    HELD_BACK = 16,
+    IS_OWED = 32
+}; /* Kapacitor 0.3.0 also sets 64. */
+
+void put_latest(struct kap_buf *b, struct latest latest)
+{
+    put_signed(b, latest.time_ns);
+    put_number(b, (uint64_t)latest.output.time_ns - (uint64_t)latest.time_ns);
+    put_number(b, latest.output.n);
+}
+
+struct latest get_latest(struct reader *r)
+{
+    struct latest latest = { .time_ns = get_signed(r) };
+    latest.output.time_ns = (int64_t)((uint64_t)latest.time_ns + get_number(r));
+    latest.output.n = (uint32_t)get_number(r);
+    return latest;
+}
+
+void put_event(struct kap_buf *b, const struct kap_replog_event *ev, const struct report *report)
+{
+    put_key(b, ev->source);
+    put_key(b, ev->key);
+    put_text(b, ev->topic);
+    put_text(b, ev->id);
+    put_signed(b, ev->time_ns);
+    put_number(b, (uint64_t)report->at.time_ns - (uint64_t)ev->time_ns);
+    put_number(b, (uint64_t)report->message_ns - (uint64_t)ev->time_ns);
+    put_number(b, report->at.n);
+    put_word(b, (uint64_t)report->raised_ns);
+    put_number(b, ev->nth);
+    put_signed(b, report->level);
+    put_signed(b, report->previous);
+    put_number(b, (report->tells_changes ? TELLS_CHANGES : 0) | (ev->again ? AGAIN : 0) |
+                      (report->is_of_batch ? OF_BATCH : 0) | (ev->is_decided ? IS_DECIDED : 0) |
+                      (ev->held_back ? HELD_BACK : 0) | (ev->is_owed ? IS_OWED : 0));
+    put_number(b, report->ordinal);
+    put_text(b, ev->blob);
+}
+
+void get_event(struct reader *r, struct kap_replog_event *ev, struct report *report)
+{
+    *ev = (struct kap_replog_event){ .source = get_key(r) };
+    ev->key = get_key(r);
+    ev->topic = get_text(r);
+    ev->id = get_text(r);
+    ev->time_ns = get_signed(r);
+    *report = (struct report){ .at.time_ns = (int64_t)((uint64_t)ev->time_ns + get_number(r)) };
+    report->message_ns = (int64_t)((uint64_t)ev->time_ns + get_number(r));
+    report->at.n = (uint32_t)get_number(r);
+    report->raised_ns = (int64_t)get_word(r);
+    ev->nth = (uint32_t)get_number(r);
+    report->level = ev->level = (int32_t)get_signed(r);
+    report->previous = ev->previous = (int32_t)get_signed(r);
+    const uint64_t flags = get_number(r);
+    report->tells_changes = ev->tells_changes = flags & TELLS_CHANGES;
+    ev->again = flags & AGAIN;
+    ev->is_owed = flags & IS_OWED;
+    report->is_of_batch = flags & OF_BATCH;
+    ev->is_decided = flags & IS_DECIDED;
+    ev->held_back = flags & HELD_BACK;
+    report->ordinal = (uint32_t)get_number(r);
+    ev->blob = get_text(r);
+}
+
+size_t get_handlers(struct kap_replog *d, struct reader *r, const char **ret)
+{
+    size_t n = 0;
+    for (uint64_t left = get_number(r); left > 0 && !r->bad; left--) {
+        const struct kap_str name = get_text(r);
+        if (n < HANDLERS_MAX)
+            ret[n++] = handler_name(d, name);
+    }
+    return n;
+}
+
+static void take_event(struct kap_replog *d, struct reader *r, uint64_t index)
+{
+    struct kap_replog_event ev;
+    struct report report;
+    get_event(r, &ev, &report);
+    pending_expect(d, &ev);
+    const uint64_t from = get_word(r), serial = get_number(r);
+    const char *handlers[HANDLERS_MAX];
+    const size_t n = get_handlers(d, r, handlers);
+    ev.note = get_text(r);
+    if (r->bad)
+        return;
+    if (ev.again) {
+        if (d->io.accepted_again)
+            d->io.accepted_again(d->io.ctx, &ev, handlers, n);
+        struct chain *c = chain_of(d, ev.topic, ev.id);
+        chain_changed(d, c, index, chain_latest_at(c, ev.time_ns));
+        c->held_back = ev.held_back;
+        pending_new(d, c, &ev, &report, index, handlers, n);
+        return;
+    }
+    struct source *s = source_of(d, ev.source);
+    struct chain *c = chain_of(d, ev.topic, ev.id);
+    ev.topic = chain_topic(c);
+    ev.id = chain_id(c);
+    ev.form = proposals_take(d, s, &report, from);
+    d->stats.received++;
+    d->stats.counted++;
+    record_accept(&s->record, &report, index);
+    sources_note_end(d, &ev, &report, index);
+    d->named.n = 0;
+    ev.index = index;
+    ev.form = d->io.accept(d->io.ctx, &ev, &d->named);
+    chain_changed(d, c, index, (struct latest){ ev.time_ns, report.at });
+    c->held_back = ev.held_back;
+    pending_new(d, c, &ev, &report, index, handlers, n);
+    if (from == d->process)
+        proposals_answered(d, s, serial);
+    proposals_settle(d, s);
+}
+
+static void take_delivered(struct kap_replog *d, struct reader *r, uint64_t index)
+{
+    const struct kap_replog_key key = get_key(r);
+    kap_table_expect(&d->pending.by_key, key.lo);
+    const char *handler = handler_name(d, get_text(r));
+    const uint64_t verdict = get_number(r);
+    const int64_t wall_ns = (int64_t)get_word(r);
+    struct pending *e = pending_find(d, key);
+    if (e)
+        pending_delivered(d, e, handler, index,
+                          (enum kap_delivery_verdict)KAP_MIN(verdict, (uint64_t)KAP_DELIVERY_DROPPED), wall_ns);
+}
+
+/* The next leader may get the entry later than this member. It would drop what this member sends it until then, and writes, commands and
+ * responses are sent to each leader only once. So the entry goes ahead of them. */
+static void pass_on_hand_over(struct kap_replog *d, uint64_t next_leader, struct kap_str entry)
+{
+    struct peer *to = peer_of_process(d, next_leader);
+    if (!to || d->view.role != FOLLOWS || next_leader == d->view.leader)
+        return;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    put_word(&b, d->view.leader);
+    put_number(&b, d->view.number);
+    put_number(&b, d->log.last);
+    kap_buf_add(&b, entry);
+    link_part(to, PART_HAND_OVER, kap_buf_str(&b));
+}
+
+static void take_view(struct kap_replog *d, struct reader *r, uint64_t index, struct kap_str entry)
+{
+    struct view_member members[KAP_MEMBERS_MAX] = { 0 };
+    const uint64_t number = get_number(r), n = get_number(r);
+    if (n > KAP_COUNT(members))
+        r->bad = true;
+    for (uint64_t i = 0; i < n && !r->bad; i++) {
+        const struct kap_str id = get_text(r);
+        snprintf(members[i].id, sizeof members[i].id, "%.*s", KAP_STR_ARG(id));
+        members[i].process = get_word(r);
+    }
+    if (r->bad || !join_may_follow(d, number, members, (size_t)n, index))
+        return;
+    pass_on_hand_over(d, members[0].process, entry);
+    view_set(d, number, members, (size_t)n, index);
+}
+
+static void take_state(struct kap_replog *d, struct reader *r, uint64_t index)
+{
+    const struct kap_str topic = get_text(r), id = get_text(r);
+    const struct latest latest = get_latest(r);
+    const struct kap_str blob = get_text(r);
+    if (r->bad)
+        return;
+    struct chain *c = chain_of(d, topic, id);
+    const bool held_back = c->held_back && latest.time_ns == c->time_ns;
+    d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
+    chain_changed(d, c, index, latest);
+    c->held_back = held_back;
+}
+
+static void take_record(struct kap_replog *d, struct reader *r, uint64_t index)
+{
+    struct record taken;
+    struct source *s = get_record(d, r, &taken);
+    if (!s)
+        return;
+    source_set_record(s, &taken, index);
+    proposals_settle(d, s);
+}
+
+void topic_forget(struct kap_replog *d, struct kap_str topic, uint64_t index, bool is_ours)
+{
+    const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_TOPIC, .topic = topic, .index = index };
+    size_t i = 0;
+    while (i < d->log.ndropped && !kap_str_is(topic, d->log.dropped[i].name))
+        i++;
+    if (i == d->log.ndropped) {
+        KAP_GROW(d->log.dropped, d->log.dropped_cap, i + 1);
+        d->log.dropped[d->log.ndropped++].name = kap_strndup(topic.p, topic.n);
+    }
+    d->log.dropped[i].index = index;
+    if (!is_ours)
+        d->io.topic_drop(d->io.ctx, topic);
+    d->io.store(d->io.ctx, &op);
+}
+
+static void log_take(struct kap_replog *d, struct kap_str bytes)
+{
+    struct reader r = { .in = bytes };
+    const uint64_t index = get_number(&r);
+    const struct kap_str kind = get_bytes(&r, 1);
+    if (r.bad || index <= d->log.last)
+        return; /* known: a member that claims the lead receives the same entries from several others */
+    if (index != d->log.last + 1) {
+        view_leave(d, "log entries are missing");
+        return;
+    }
+    d->log.last = index;
+    keep(d, index, bytes);
+    switch ((enum log_kind)kind.p[0]) {
+    case LOG_EVENT: take_event(d, &r, index); break;
+    case LOG_DELIVERED: take_delivered(d, &r, index); break;
+    case LOG_VIEW: take_view(d, &r, index, bytes); break;
+    case LOG_TOPIC: topic_forget(d, r.in, index, false); break;
+    case LOG_STATE: take_state(d, &r, index); break;
+    case LOG_INPUT: input_on_entry(d, &r); break;
+    case LOG_RECORD: take_record(d, &r, index); break;
+    case LOG_CALL: calls_on_owner(d, &r); break;
+    case LOG_RESPONSE: calls_on_response(d, &r); break;
+    default: r.bad = true;
+    }
+    if (r.bad)
+        delivery_notice(d, KAP_REPLOG_BAD_MESSAGE, KAP_STR(""), "a log entry cannot be read");
+}
+
+void log_on_entry(struct kap_replog *d, const struct peer *from, struct kap_str log_entry)
+{
+    const bool is_joining = d->view.role == OUTSIDE && d->join.is_welcomed && d->join.asked == from->contact.process;
+    if (is_joining)
+        join_note_progress(d);
+    if (is_joining || (d->view.role == FOLLOWS && d->view.leader == from->contact.process) ||
+        (d->view.role == CLAIMS && view_has(d, from->contact.process)))
+        log_take(d, log_entry);
+}
+
+void log_on_hand_over(struct kap_replog *d, struct reader *r)
+{
+    const uint64_t leader = get_word(r), number = get_number(r), index = get_number(r);
+    if (!r->bad && d->view.role == FOLLOWS && d->view.leader == leader && d->view.number == number &&
+        index == d->log.last + 1)
+        log_take(d, r->in);
+}
+
+/* ---- life ---- */
+
+void log_done(struct kap_replog *d)
+{
+    log_trim(d, UINT64_MAX);
+    kap_buf_done(&d->log.entry);
+    for (size_t i = 0; i < d->log.ndropped; i++)
+        kap_free(d->log.dropped[i].name);
+    kap_free(d->log.dropped);
+}

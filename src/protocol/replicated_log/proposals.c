@@ -1,0 +1,201 @@
+/* Events of this member's replicas that are not accepted yet. Either the log shows that they are old, or they are
+ * offered to the leader. */
+#include "protocol/replicated_log/impl.h"
+
+#define LEADER_LAGS_NS (300 * KAP_MS) /* A leader that has reported a source's previous event has a replica. */
+
+enum reporter { BY_ANOTHER, BY_LEADER, BY_THIS_MEMBER };
+
+void proposal_free(struct kap_replog *d, struct proposal *p)
+{
+    struct source *s = p->source;
+    if (s->first == p) {
+        if ((s->first = p->next))
+            s->first->last = p->last;
+    } else {
+        struct proposal *before = s->first;
+        while (before->next != p)
+            before = before->next;
+        before->next = p->next;
+        if (!p->next)
+            s->first->last = before;
+    }
+    if (d->proposals.unsent == p)
+        d->proposals.unsent = p->newer;
+    *(p->older ? &p->older->newer : &d->proposals.first) = p->newer;
+    *(p->newer ? &p->newer->older : &d->proposals.last) = p->older;
+    if (p->ev.form)
+        d->io.release(d->io.ctx, p->ev.form);
+    d->stats.proposals--;
+    kap_free_list_give(&d->proposals.spares, p, sizeof *p);
+}
+
+/* The replica that has reported the previous event of the source is likely to report this one too. Waiting for it only saves
+ * messages. */
+static bool is_due(const struct kap_replog *d, const struct proposal *p)
+{
+    const enum reporter reporter = p->source->own.reporter;
+    if (p->report.derived)
+        return false;
+    if (d->view.leaving || reporter == BY_THIS_MEMBER)
+        return true;
+    const int64_t wait_ns = KAP_MIN(reporter == BY_LEADER ? LEADER_LAGS_NS : OFFER_AFTER_NS, d->config.delay_ns);
+    /* A replica that keeps raising earlier events is only behind. Offers would give its member even more work. */
+    if (d->now - d->proposals.taken_at < wait_ns && d->proposals.taken_since < p->since + wait_ns)
+        return false;
+    return d->now - p->since >= wait_ns;
+}
+
+static void offer(struct kap_replog *d, struct proposal *p)
+{
+    p->serial = ++d->proposals.serial;
+    kap_buf_reset(&d->blob);
+    d->io.encode(d->io.ctx, &p->ev, &d->blob);
+    struct kap_replog_event ev = p->ev;
+    ev.blob = kap_buf_str(&d->blob);
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    put_number(&b, p->serial);
+    put_event(&b, &ev, &p->report);
+    put_number(&b, d->view.number);
+    put_text(&b, ev.note);
+    link_part(view_leader(d), PART_OFFER, kap_buf_str(&b));
+    d->stats.offered++;
+}
+
+/* Events are offered in the order in which they were raised, as several sources may share an event ID. */
+static void offer_through(struct kap_replog *d, const struct proposal *last)
+{
+    for (struct proposal *p; (p = d->proposals.unsent) && view_leader(d);) {
+        d->proposals.unsent = p->newer;
+        if (!p->report.derived)
+            offer(d, p);
+        if (p == last)
+            return;
+    }
+}
+
+static void accept(struct kap_replog *d, struct proposal *p)
+{
+    struct kap_replog_event ev = p->ev;
+    const struct report report = p->report;
+    struct source *s = p->source;
+    p->ev.form = NULL;
+    proposal_free(d, p);
+    lead_accept(d, s, &ev, &report, 0, 0);
+}
+
+/* While an earlier event is undecided, only the ID shows whether this one is old. */
+static bool is_old(const struct kap_replog *d, const struct proposal *p)
+{
+    const struct source *s = p->source;
+    return p == s->first ? source_knows(d, s, &p->ev, &p->report) : record_has(&s->record, &p->report);
+}
+
+/* False: it stays. */
+static bool settle(struct kap_replog *d, struct proposal *p)
+{
+    if (is_old(d, p) || retraction_covers_proposal(d, &p->ev)) {
+        d->stats.old++;
+        proposal_free(d, p);
+    } else if (d->view.role == LEADS) {
+        accept(d, p);
+    } else {
+        if (!p->serial && is_due(d, p))
+            offer_through(d, p);
+        return false;
+    }
+    return true;
+}
+
+void proposals_settle(struct kap_replog *d, struct source *s)
+{
+    while (s->first && settle(d, s->first))
+        continue;
+}
+
+void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replog_event *ev,
+                  const struct report *report)
+{
+    if (!s->first && d->view.role == LEADS && !source_knows(d, s, ev, report)) {
+        struct kap_replog_event accepted = *ev;
+        lead_accept(d, s, &accepted, report, 0, 0);
+        return;
+    }
+    struct proposal *p = kap_free_list_take(&d->proposals.spares, sizeof *p);
+    *p = (struct proposal){ .source = s, .ev = *ev, .report = *report, .since = d->now, .older = d->proposals.last };
+    p->ev.key = event_key(ev);
+    if (s->first)
+        s->first->last->next = p;
+    else
+        s->first = p;
+    s->first->last = p;
+    *(d->proposals.last ? &d->proposals.last->newer : &d->proposals.first) = p;
+    d->proposals.last = p;
+    if (!d->proposals.unsent)
+        d->proposals.unsent = p;
+    d->stats.proposals++;
+    (void)settle(d, p);
+}
+
+void proposals_flush(struct kap_replog *d)
+{
+    d->proposals.due_at = d->now;
+    proposals_tick(d);
+    offer_through(d, NULL);
+}
+
+void proposals_again(struct kap_replog *d)
+{
+    for (struct proposal *p = d->proposals.first; p; p = p->newer)
+        p->serial = 0;
+    d->proposals.unsent = d->proposals.first;
+    proposals_flush(d);
+}
+
+void proposals_tick(struct kap_replog *d)
+{
+    if (d->now < d->proposals.due_at || !d->proposals.first)
+        return;
+    d->proposals.due_at = d->now + OFFER_AFTER_NS;
+    for (struct proposal *p = d->proposals.first, *next; p; p = next) {
+        next = p->newer;
+        (void)settle(d, p);
+    }
+}
+
+int64_t proposals_deadline(const struct kap_replog *d)
+{
+    return d->proposals.first ? KAP_MAX(d->proposals.due_at, d->proposals.first->since + OFFER_AFTER_NS) : INT64_MAX;
+}
+
+void proposals_answered(struct kap_replog *d, const struct source *s, uint64_t serial)
+{
+    for (struct proposal *p = s->first; p; p = p->next)
+        if (p->serial == serial) {
+            proposal_free(d, p);
+            return;
+        }
+}
+
+static bool is_same(const struct report *a, const struct report *b)
+{
+    return a->at.time_ns == b->at.time_ns && a->at.n == b->at.n && a->message_ns == b->message_ns &&
+           a->level == b->level;
+}
+
+void *proposals_take(struct kap_replog *d, struct source *s, const struct report *report, uint64_t from)
+{
+    struct proposal *p = s->first;
+    s->own.reporter = !from ? BY_LEADER : from == d->process ? BY_THIS_MEMBER : BY_ANOTHER;
+    while (p && !is_same(&p->report, report))
+        p = p->next;
+    if (!p)
+        return NULL;
+    if (!p->serial) {
+        d->proposals.taken_at = d->now;
+        d->proposals.taken_since = p->since;
+    }
+    void *form = KAP_STEAL(p->ev.form);
+    proposal_free(d, p);
+    return form;
+}

@@ -1,0 +1,450 @@
+#include "server/import/import.h"
+
+#include "base/clock.h"
+#include "base/files.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "protocol/catalog/catalog.h"
+#include "protocol/catalog/hlc.h"
+#include "cluster/alerts/alerts.h"
+#include "server/import/old_records.h"
+#include "storage/alert_db.h"
+#include "server/import/bolt.h"
+#include "storage/catalog_db.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+enum what { TASKS, TEMPLATES, HANDLERS, OVERRIDES, USERS, TOPICS, STATES, RECORDINGS, REPLAYS, LOADED, KINDS };
+
+struct kap_import {
+    const struct kap_config *config;
+    struct kap_str server_id;
+    char *data_dir, *file, *begun, *done;
+    struct kap_catalog_db *catalog;
+    struct kap_alert_db *alerts;
+    struct kap_map *there; /* definitions of this server: "KIND ID" */
+    size_t ndefinitions;
+    struct kap_hlc clock;
+    struct {
+        size_t taken, there, failed;
+    } counts[KINDS];
+    struct kap_arena *arena;
+    struct kap_recording *recordings;
+    struct kap_replay *replays;
+    size_t nrecordings, recordings_cap, nreplays, replays_cap;
+    json_t *loaded; /* what came from files of the load directory, as tasks/load.h remembers it */
+};
+
+static const char *const names[KINDS] = { "task",  "template",    "handler",   "override", "user",
+                                          "topic", "event state", "recording", "replay",   "load item" };
+
+static void lost(struct kap_import *t, enum what what, struct kap_str id, const struct kap_error *err)
+{
+    t->counts[what].failed++;
+    kap_log(KAP_LOG_WARN, "takeover", "could not be imported", kap_kv_s("kind", names[what]), kap_kv_n("id", id),
+            kap_kv_s("err", err->msg));
+}
+
+/* --- what this server has --- */
+
+static char *key_of(int kind, struct kap_str id)
+{
+    return kap_asprintf("%d %.*s", kind, KAP_STR_ARG(id));
+}
+
+/* Members and key rings are no definitions of users. What was deleted is one: it must not come back. */
+static void note_row(void *ctx, const struct kap_catalog_row *row)
+{
+    struct kap_import *t = ctx;
+    KAP_AUTO_FREE char *key = key_of(row->kind, row->id);
+    if (!row->deleted)
+        kap_map_put(t->there, kap_str(key), t);
+    t->ndefinitions += row->kind != KAP_CATALOG_MEMBER && row->kind != KAP_CATALOG_KEYRING;
+    if (row->stamp > t->clock.last)
+        t->clock.last = row->stamp;
+}
+
+static void put_definition(struct kap_import *t, enum what what, int kind, struct kap_str id, struct kap_str json)
+{
+    KAP_AUTO_FREE char *key = key_of(kind, id);
+    struct kap_error err;
+    if (kap_map_get(t->there, kap_str(key))) {
+        t->counts[what].there++;
+        return;
+    }
+    if (json.n > KAP_CATALOG_BLOB_BYTES || id.n > KAP_CATALOG_ID_BYTES || id.n == 0) {
+        (void)kap_fail(&err, KAP_ELIMIT, "is larger than a definition may be, or has no name");
+        lost(t, what, id, &err);
+        return;
+    }
+    const struct kap_catalog_row row = { .kind = kind,
+                                         .id = id,
+                                         .blob = json,
+                                         .origin = t->server_id,
+                                         .stamp = kap_hlc_now(&t->clock, kap_clock_wall(&kap_clock_system)) };
+    kap_catalog_db_put(t->catalog, &row, NULL, NULL, 0);
+    t->counts[what].taken++;
+}
+
+/* --- records --- */
+
+struct store {
+    const char *bucket, *prefix;
+    enum what what;
+    enum kap_catalog_kind kind;
+    enum kap_status (*convert)(struct kap_str record, struct kap_buf *out, struct kap_error *err); /* of definitions */
+    void (*take)(struct kap_import *t, struct kap_str id, struct kap_str record);                  /* of all else */
+};
+
+static void take_state(struct kap_import *t, struct kap_str topic, struct kap_str id, const json_t *state)
+{
+    struct kap_event *ev;
+    struct kap_error err;
+    if (kap_old_state(topic, id, state, &ev, &err) != KAP_OK) {
+        lost(t, STATES, id, &err);
+        return;
+    }
+    KAP_AUTO_BUF struct kap_buf blob = { 0 };
+    kap_alerts_pack_state(ev, &blob);
+    /* As old as the event, on every member: whatever comes from now on is newer. */
+    const int64_t ms = KAP_MIN(ev->time_ns, kap_clock_wall(&kap_clock_system)) / 1000000;
+    kap_alert_db_put_state(t->alerts, topic, id, (uint64_t)KAP_MAX(ms, 1) << 16, kap_buf_str(&blob));
+    kap_event_unref(ev);
+    t->counts[STATES].taken++;
+}
+
+/* Up to 1.6 a topic is one record with all its events. */
+static void take_topic(struct kap_import *t, struct kap_str topic, struct kap_str record)
+{
+    struct kap_error err;
+    json_t *value, *state;
+    const char *id;
+    if (kap_old_value(record, &value, &err) != KAP_OK) {
+        lost(t, TOPICS, topic, &err);
+        return;
+    }
+    json_object_foreach(json_object_get(value, "event-states"), id, state) take_state(t, topic, kap_str(id), state);
+    json_decref(value);
+    t->counts[TOPICS].taken++;
+}
+
+/* Later ones have a bucket for each topic, with a record for each event. */
+struct topic {
+    struct kap_import *t;
+    struct kap_str name;
+};
+
+static bool each_state(void *ctx, const struct kap_bolt_item *item)
+{
+    const struct topic *topic = ctx;
+    json_t *state = item->is_bucket ? NULL : json_loadb(item->value.p, item->value.n, 0, NULL);
+    take_state(topic->t, topic->name, item->key, state);
+    json_decref(state);
+    return true;
+}
+
+static bool each_topic(void *ctx, const struct kap_bolt_item *item)
+{
+    struct topic topic = { .t = ctx, .name = item->key };
+    struct kap_error err;
+    if (!item->is_bucket)
+        return true;
+    if (kap_bolt_each(&item->bucket, each_state, &topic, &err) != KAP_OK)
+        lost(topic.t, TOPICS, item->key, &err);
+    else
+        topic.t->counts[TOPICS].taken++;
+    return true;
+}
+
+static void take_recording(struct kap_import *t, struct kap_str id, struct kap_str record)
+{
+    struct kap_error err;
+    KAP_GROW(t->recordings, t->recordings_cap, t->nrecordings + 1);
+    if (kap_old_recording(record, t->arena, &t->recordings[t->nrecordings], &err) != KAP_OK) {
+        lost(t, RECORDINGS, id, &err);
+        return;
+    }
+    t->nrecordings++;
+    t->counts[RECORDINGS].taken++;
+}
+
+static void take_replay(struct kap_import *t, struct kap_str id, struct kap_str record)
+{
+    struct kap_error err;
+    KAP_GROW(t->replays, t->replays_cap, t->nreplays + 1);
+    if (kap_old_replay(record, t->arena, &t->replays[t->nreplays], &err) != KAP_OK) {
+        lost(t, REPLAYS, id, &err);
+        return;
+    }
+    t->nreplays++;
+    t->counts[REPLAYS].taken++;
+}
+
+/* "tasks/NAME": loaded from a file, and to be deleted with it. */
+static void take_loaded(struct kap_import *t, struct kap_str id, struct kap_str record)
+{
+    const char *slash = memchr(id.p, '/', id.n);
+    if (slash == NULL)
+        return;
+    json_t *kind = json_object_getn(t->loaded, id.p, (size_t)(slash - id.p));
+    if (kind && json_object_setn_new(kind, slash + 1, id.n - (size_t)(slash + 1 - id.p), json_true()) == 0)
+        t->counts[LOADED].taken++;
+}
+
+static const struct store stores[] = {
+    { "task_store", "/templates/data/", TEMPLATES, KAP_CATALOG_TEMPLATE, kap_old_template, NULL },
+    { "task_store", "/tasks/data/", TASKS, KAP_CATALOG_TASK, kap_old_task, NULL },
+    { "alert_store", "/handlers/data/", HANDLERS, KAP_CATALOG_HANDLER, kap_old_handler, NULL },
+    { "config_overrides", "/overrides/data/", OVERRIDES, KAP_CATALOG_CONFIG, kap_old_override, NULL },
+    { "user_store", "/users/data/", USERS, KAP_CATALOG_USER, kap_old_user, NULL },
+    { "alert_store", "/topics/data/", TOPICS, 0, NULL, take_topic },
+    { "recording_store", "/recordings/data/", RECORDINGS, 0, NULL, take_recording },
+    { "replay_store", "/replays/data/", REPLAYS, 0, NULL, take_replay },
+    { "load_items", "/load_items/data/", LOADED, 0, NULL, take_loaded },
+};
+
+struct reading {
+    struct kap_import *t;
+    const struct store *store;
+};
+
+static bool each_record(void *ctx, const struct kap_bolt_item *item)
+{
+    const struct reading *r = ctx;
+    const size_t prefix = strlen(r->store->prefix);
+    if (item->is_bucket || !kap_str_has_prefix(item->key, kap_str(r->store->prefix)))
+        return true;
+    const struct kap_str id = kap_strn(item->key.p + prefix, item->key.n - prefix);
+    if (r->store->take) {
+        r->store->take(r->t, id, item->value);
+        return true;
+    }
+    KAP_AUTO_BUF struct kap_buf json = { 0 };
+    struct kap_error err;
+    if (r->store->convert(item->value, &json, &err) == KAP_OK)
+        put_definition(r->t, r->store->what, (int)r->store->kind, id, kap_buf_str(&json));
+    else
+        lost(r->t, r->store->what, id, &err);
+    return true;
+}
+
+static void take_bucket(struct kap_import *t, const struct kap_bolt *old, const char *name,
+                        bool (*fn)(void *ctx, const struct kap_bolt_item *item), void *ctx)
+{
+    const struct kap_bolt_bucket root = kap_bolt_root(old);
+    struct kap_bolt_bucket bucket;
+    struct kap_error err;
+    enum kap_status st = kap_bolt_find(&root, kap_str(name), &bucket, &err);
+    if (st == KAP_ENOTFOUND) /* a version that does not have it, or nothing was ever stored */
+        return;
+    if (st == KAP_OK)
+        st = kap_bolt_each(&bucket, fn, ctx, &err);
+    if (st != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "takeover", "a part of the old store is damaged: the readable part was imported",
+                kap_kv_s("part", name), kap_kv_s("err", err.msg));
+}
+
+static void take_all(struct kap_import *t, const struct kap_bolt *old)
+{
+    for (size_t i = 0; i < KAP_COUNT(stores); i++) {
+        if (stores[i].what == TOPICS && !t->alerts)
+            continue;
+        take_bucket(t, old, stores[i].bucket, each_record, &(struct reading){ t, &stores[i] });
+    }
+    if (t->alerts)
+        take_bucket(t, old, "topic_states_store", each_topic, t);
+}
+
+/* --- whether, and that it was done --- */
+
+static char *old_file(const struct kap_config *config, const char *data_dir)
+{
+    const struct kap_config_storage *storage = kap_config_section(config, "storage");
+    if (kap_config_given(config, "storage") && access(storage->boltdb.p, F_OK) == 0)
+        return kap_strdup(storage->boltdb.p);
+    return kap_asprintf("%s/kapacitor.db", data_dir);
+}
+
+static enum kap_status write_mark(const struct kap_import *t, struct kap_error *err)
+{
+    json_t *mark = json_object();
+    json_object_set_new(mark, "file", json_string(t->file));
+    for (size_t i = 0; i < KINDS; i++)
+        json_object_set_new(mark, names[i], json_integer((json_int_t)t->counts[i].taken));
+    FILE *f = kap_create_private(t->begun);
+    bool ok = f && json_dumpf(mark, f, JSON_INDENT(1)) == 0 && fflush(f) == 0 && fsync(fileno(f)) == 0;
+    if (f && fclose(f) != 0)
+        ok = false;
+    json_decref(mark);
+    return ok ? KAP_OK : kap_fail(err, KAP_EIO, "cannot write %s: %s", t->begun, strerror(errno));
+}
+
+static void keep_loaded(const struct kap_import *t)
+{
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/load.json", t->data_dir);
+    FILE *f = t->counts[LOADED].taken && access(path, F_OK) != 0 ? kap_create_private(path) : NULL;
+    if (f && (json_dumpf(t->loaded, f, JSON_INDENT(1)) != 0 || fflush(f) != 0))
+        (void)unlink(path);
+    if (f)
+        (void)fclose(f);
+}
+
+static void report(const struct kap_import *t)
+{
+    size_t there = 0, failed = 0;
+    for (size_t i = 0; i < KINDS; i++) {
+        there += t->counts[i].there;
+        failed += t->counts[i].failed;
+    }
+#define COUNT(key, what) kap_kv_i(key, (int64_t)t->counts[what].taken)
+    kap_log(failed ? KAP_LOG_WARN : KAP_LOG_INFO, "takeover",
+            "imported the store of an earlier Kapacitor; its file is unchanged", kap_kv_s("file", t->file),
+            COUNT("tasks", TASKS), COUNT("templates", TEMPLATES), COUNT("handlers", HANDLERS), COUNT("topics", TOPICS),
+            COUNT("event_states", STATES), COUNT("overrides", OVERRIDES), COUNT("users", USERS),
+            COUNT("recordings", RECORDINGS), COUNT("replays", REPLAYS), kap_kv_i("already_there", (int64_t)there),
+            kap_kv_i("failed", (int64_t)failed));
+}
+
+static enum kap_status open_stores(struct kap_import *t, struct kap_error *err)
+{
+    const struct kap_config_alert *alert = kap_config_section(t->config, "alert");
+    uint64_t watermark;
+    KAP_TRY(kap_catalog_db_open(t->data_dir, &t->catalog, err));
+    KAP_TRY(kap_catalog_db_load(t->catalog, note_row, t, &watermark, err));
+    t->clock.last = KAP_MAX(t->clock.last, watermark);
+    return alert->persist_topics ? kap_alert_db_open(t->data_dir, &t->alerts, err) : KAP_OK;
+}
+
+static enum kap_status close_stores(struct kap_import *t, struct kap_error *err)
+{
+    enum kap_status st = t->catalog ? kap_catalog_db_flush(t->catalog, err) : KAP_OK;
+    if (st == KAP_OK && t->alerts)
+        st = kap_alert_db_flush(t->alerts, err);
+    kap_alert_db_close(KAP_STEAL(t->alerts));
+    kap_catalog_db_close(KAP_STEAL(t->catalog));
+    return st;
+}
+
+static enum kap_status take(struct kap_import *t, const struct kap_bolt *old, bool *ret_done, struct kap_error *err)
+{
+    KAP_TRY(open_stores(t, err));
+    if (t->ndefinitions > 0 && access(t->begun, F_OK) != 0) {
+        kap_log(KAP_LOG_WARN, "takeover",
+                "an earlier Kapacitor left its store here; it is not imported, as this server has definitions of its "
+                "own: "
+                "run kapacitord import and start anew, or remove the file",
+                kap_kv_s("file", t->file));
+        return KAP_OK;
+    }
+    KAP_TRY(write_mark(t, err));
+    take_all(t, old);
+    *ret_done = true;
+    return KAP_OK;
+}
+
+/* Is there anything to do? Finds the file. */
+static bool is_wanted(struct kap_import *t)
+{
+    json_t *mark = json_load_file(t->begun, 0, NULL);
+    const char *file = json_string_value(json_object_get(mark, "file"));
+    t->file = file ? kap_strdup(file) : old_file(t->config, t->data_dir);
+    json_decref(mark);
+    return access(t->begun, F_OK) == 0 || (access(t->done, F_OK) != 0 && access(t->file, F_OK) == 0);
+}
+
+static struct kap_import *prepare(const struct kap_config *config, const char *data_dir)
+{
+    struct kap_import *t = KAP_NEW(struct kap_import);
+    t->config = config;
+    t->data_dir = kap_strdup(data_dir);
+    t->begun = kap_asprintf("%s/takeover.part", data_dir);
+    t->done = kap_asprintf("%s/takeover.json", data_dir);
+    t->there = kap_map_new();
+    t->arena = kap_arena_new();
+    t->loaded = json_pack("{s:{}, s:{}, s:{}}", "tasks", "templates", "handlers");
+    return t;
+}
+
+static enum kap_status run(struct kap_import *t, bool *ret_done, struct kap_error *err)
+{
+    struct kap_bolt *old;
+    enum kap_status st = kap_bolt_open(t->file, &old, err);
+    if (st == KAP_ESTATE)
+        return st;
+    if (st != KAP_OK) {
+        kap_log(KAP_LOG_ERROR, "takeover", "the store of an earlier Kapacitor cannot be read: nothing was imported",
+                kap_kv_s("err", err->msg));
+        return KAP_OK;
+    }
+    st = take(t, old, ret_done, err);
+    kap_bolt_close(old);
+    struct kap_error why;
+    const enum kap_status closed = close_stores(t, &why);
+    if (st == KAP_OK && closed != KAP_OK)
+        return kap_fail(err, closed, "%s", why.msg);
+    return st;
+}
+
+enum kap_status kap_import_run(const struct kap_config *config, const struct kap_identity *identity,
+                               const char *data_dir, struct kap_import **ret, struct kap_error *err)
+{
+    struct kap_import *t = prepare(config, data_dir);
+    bool done = false;
+    t->server_id = kap_str(identity->server_id);
+    const enum kap_status st = is_wanted(t) ? run(t, &done, err) : KAP_OK;
+    *ret = NULL;
+    if (st != KAP_OK || !done) {
+        kap_import_free(t);
+        return st;
+    }
+    keep_loaded(t);
+    report(t);
+    *ret = t;
+    return KAP_OK;
+}
+
+void kap_import_replays(struct kap_import *t, struct kap_replays *replays)
+{
+    struct kap_error err;
+    for (size_t i = 0; i < t->nrecordings; i++)
+        kap_recording_take_over(replays, &t->recordings[i]);
+    for (size_t i = 0; i < t->nreplays; i++)
+        kap_replay_take_over(replays, &t->replays[i]);
+    if (write_mark(t, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "takeover", "the next start will do it again", kap_kv_s("err", err.msg));
+    else if (rename(t->begun, t->done) != 0)
+        kap_log(KAP_LOG_ERROR, "takeover", "the next start will do it again", kap_kv_s("err", strerror(errno)));
+}
+
+void kap_import_free(struct kap_import *t)
+{
+    if (t == NULL)
+        return;
+    json_decref(t->loaded);
+    kap_arena_free(t->arena);
+    kap_map_free(t->there);
+    kap_free(t->recordings);
+    kap_free(t->replays);
+    kap_free(t->data_dir);
+    kap_free(t->file);
+    kap_free(t->begun);
+    kap_free(t->done);
+    kap_free(t);
+}
+
+enum kap_status kap_import_ask(const struct kap_config *config, const char *data_dir, const char *file,
+                               struct kap_error *err)
+{
+    struct kap_bolt *old;
+    struct kap_import *t = prepare(config, data_dir);
+    t->file = file ? kap_strdup(file) : old_file(config, data_dir);
+    enum kap_status st = kap_bolt_open(t->file, &old, err);
+    if (st == KAP_OK) {
+        kap_bolt_close(old);
+        st = write_mark(t, err);
+    }
+    kap_import_free(t);
+    return st;
+}

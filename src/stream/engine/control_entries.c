@@ -1,0 +1,229 @@
+/* The times at which notices held: see control_entries.h. */
+#include "stream/engine/control_entries.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "stream/engine/core.h"
+
+#define REPEAT_NS KAP_S
+enum {
+    SPANS = 32,           /* They cover at least five minutes, by which a task may be behind. */
+    SUBJECTS_MAX = 10000, /* of a kind; then the one that came first is forgotten */
+};
+
+static const int64_t lifetimes_ns[KAP_CONTROL_ENTRY_KINDS] = {
+    [KAP_CONTROL_ENTRY_WRITES_REFUSED] = 10 * KAP_S, /* A refused client needs time to come back. */
+    [KAP_CONTROL_ENTRY_TASK_FULL] =
+        2 * KAP_MINUTE, /* Only new groups renew it, and they come with the flushes of clients. */
+    [KAP_CONTROL_ENTRY_INPUT_CURRENT] = 3 * KAP_S,
+    [KAP_CONTROL_ENTRY_INPUT_SET] = 15 * KAP_S,
+};
+
+struct history {
+    int64_t repeat_at_ns; /* monotonic */
+    struct span {
+        int64_t after_ns, until_ns;
+    } spans[SPANS]; /* a ring */
+    unsigned latest;
+};
+
+struct expected_input {
+    char *db, *name, *settings;
+};
+
+struct kap_control_entries {
+    struct expected_input *inputs;
+    size_t ninputs, inputs_cap;
+    void (*propose)(void *ctx, struct kap_control_entry notice);
+    _Atomic bool has_any[KAP_CONTROL_ENTRY_KINDS];
+    kap_mutex lock;                                     /* Protects the rest. */
+    struct kap_map *histories[KAP_CONTROL_ENTRY_KINDS]; /* by hash_subject() */
+    struct kap_buf missing_input;                       /* the latest settings that are not among `inputs` */
+    int64_t missing_until_ns;
+};
+
+struct kap_control_entries *kap_control_entries_new(void)
+{
+    struct kap_control_entries *all = KAP_NEW(struct kap_control_entries);
+    kap_mutex_init(&all->lock, "engine/notices");
+    for (size_t kind = 0; kind < KAP_CONTROL_ENTRY_KINDS; kind++)
+        all->histories[kind] = kap_map_new();
+    return all;
+}
+
+void kap_control_entries_free(struct kap_control_entries *all)
+{
+    for (size_t kind = 0; kind < KAP_CONTROL_ENTRY_KINDS; kind++) {
+        void *history;
+        for (size_t i = 0; kap_map_next(all->histories[kind], &i, NULL, &history);)
+            kap_free(history);
+        kap_map_free(all->histories[kind]);
+    }
+    for (size_t i = 0; i < all->ninputs; i++) {
+        kap_free(all->inputs[i].db);
+        kap_free(all->inputs[i].name);
+        kap_free(all->inputs[i].settings);
+    }
+    kap_buf_done(&all->missing_input);
+    kap_free(all->inputs);
+    kap_mutex_destroy(&all->lock);
+    kap_free(all);
+}
+
+/* Clients of InfluxDB 2 and 3 append the retention policy to the database, after a slash. */
+static uint64_t hash_subject(struct kap_str subject)
+{
+    const char *slash = memchr(subject.p, '/', subject.n);
+    return kap_str_hash(slash ? kap_strn(subject.p, (size_t)(slash - subject.p)) : subject);
+}
+
+static void forget_first(struct kap_map *histories)
+{
+    size_t i = 0;
+    struct kap_str key;
+    void *history;
+    if (!kap_map_next(histories, &i, &key, &history))
+        return;
+    kap_map_del(histories, key);
+    kap_free(history);
+}
+
+/* Under the lock. NULL: there is none, and `adds` is false. */
+static struct history *find_history(struct kap_control_entries *all, struct kap_control_entry notice, bool adds)
+{
+    const uint64_t hash = hash_subject(notice.subject);
+    const struct kap_str key = kap_strn((const char *)&hash, sizeof hash);
+    struct kap_map *histories = all->histories[notice.kind];
+    struct history *h = kap_map_get(histories, key);
+    if (h || !adds)
+        return h;
+    if (kap_map_len(histories) >= SUBJECTS_MAX)
+        forget_first(histories);
+    h = KAP_NEW(struct history);
+    kap_map_put(histories, key, h);
+    all->has_any[notice.kind] = true;
+    return h;
+}
+
+void kap_engine_order_control_entries(struct kap_engine *e, void (*propose)(void *ctx, struct kap_control_entry notice))
+{
+    e->notices->propose = propose;
+}
+
+bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_entry notice)
+{
+    const int64_t mono_ns = kap_clock_mono(e->clock);
+    kap_lock(&e->notices->lock);
+    struct history *h = find_history(e->notices, notice, true);
+    const bool is_due = mono_ns >= h->repeat_at_ns;
+    if (is_due)
+        h->repeat_at_ns = mono_ns + REPEAT_NS;
+    kap_unlock(&e->notices->lock);
+    if (is_due && kap_engine_is_ordered(e) && e->notices->propose)
+        e->notices->propose(e->tick_ctx, notice);
+    else if (is_due)
+        kap_engine_apply_control_entry(e, notice, kap_engine_now(e) - 1);
+    return is_due;
+}
+
+/* Under the lock. */
+static void compare_input(struct kap_control_entries *all, struct kap_str settings, int64_t until_ns)
+{
+    for (size_t i = 0; i < all->ninputs; i++)
+        if (kap_str_is(settings, all->inputs[i].settings))
+            return;
+    kap_buf_reset(&all->missing_input);
+    kap_buf_add(&all->missing_input, settings);
+    all->missing_until_ns = until_ns;
+}
+
+void kap_engine_apply_control_entry(struct kap_engine *e, struct kap_control_entry notice, int64_t clock_ns)
+{
+    kap_lock(&e->notices->lock);
+    struct history *h = find_history(e->notices, notice, true);
+    if (clock_ns < h->spans[h->latest].after_ns || clock_ns > h->spans[h->latest].until_ns) {
+        h->latest = (h->latest + 1) % SPANS;
+        h->spans[h->latest].after_ns = clock_ns;
+    }
+    h->spans[h->latest].until_ns = clock_ns + lifetimes_ns[notice.kind];
+    if (notice.kind == KAP_CONTROL_ENTRY_INPUT_SET)
+        compare_input(e->notices, notice.subject, h->spans[h->latest].until_ns);
+    kap_unlock(&e->notices->lock);
+}
+
+int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_entry notice, int64_t until_ns)
+{
+    int64_t latest_ns = 0;
+    if (!e->notices->has_any[notice.kind])
+        return 0;
+    kap_lock(&e->notices->lock);
+    const struct history *h = find_history(e->notices, notice, false);
+    for (size_t i = 0; h && i < SPANS; i++)
+        if (h->spans[i].after_ns < until_ns)
+            latest_ns = KAP_MAX(latest_ns, h->spans[i].until_ns);
+    kap_unlock(&e->notices->lock);
+    return KAP_MIN(latest_ns, until_ns);
+}
+
+int64_t kap_task_find_refused_write(void *task, int64_t until_ns)
+{
+    const struct kap_task *t = task;
+    int64_t latest_ns = 0;
+    for (size_t i = 0; i < t->ningress_dbs; i++) {
+        const struct kap_control_entry refused = { KAP_CONTROL_ENTRY_WRITES_REFUSED,
+                                                   kap_sym_str(t->ingress_dbs[i]->source.db) };
+        const int64_t refused_ns = kap_engine_find_control_entry(t->worker->engine, refused, until_ns);
+        latest_ns = KAP_MAX(latest_ns, refused_ns);
+    }
+    return latest_ns;
+}
+
+void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input, struct kap_str settings)
+{
+    struct kap_control_entries *all = e->notices;
+    KAP_GROW(all->inputs, all->inputs_cap, all->ninputs + 1);
+    all->inputs[all->ninputs++] = (struct expected_input){ kap_asprintf("%.*s", KAP_STR_ARG(db)),
+                                                           kap_asprintf("%.*s", KAP_STR_ARG(input)),
+                                                           kap_asprintf("%.*s", KAP_STR_ARG(settings)) };
+}
+
+bool kap_engine_find_missing_input(struct kap_engine *e, struct kap_buf *settings)
+{
+    const int64_t now_ns = kap_engine_now(e);
+    kap_lock(&e->notices->lock);
+    const bool is_missing = now_ns < e->notices->missing_until_ns;
+    if (is_missing)
+        kap_buf_add(settings, kap_buf_str(&e->notices->missing_input));
+    kap_unlock(&e->notices->lock);
+    return is_missing;
+}
+
+/* The latest time up to `until_ns` at which the input was not current. */
+static int64_t find_lag(struct kap_control_entries *all, const char *input, int64_t until_ns)
+{
+    int64_t lag_ns = until_ns;
+    kap_lock(&all->lock);
+    const struct history *h = find_history(
+        all, (struct kap_control_entry){ KAP_CONTROL_ENTRY_INPUT_CURRENT, kap_str(input) }, false);
+    for (size_t i = 0; h && i < SPANS; i++)
+        if (until_ns <= h->spans[i].until_ns)
+            lag_ns = KAP_MIN(lag_ns, h->spans[i].after_ns);
+    kap_unlock(&all->lock);
+    return lag_ns;
+}
+
+int64_t kap_task_find_input_lag(void *task, int64_t until_ns)
+{
+    const struct kap_task *t = task;
+    struct kap_control_entries *all = t->worker->engine->notices;
+    int64_t latest_ns = 0;
+    for (size_t k = 0; k < all->ninputs && t->nbranches > 0; k++) { /* A batch task has no branches. */
+        for (size_t i = 0; i < t->ningress_dbs; i++) {
+            if (!kap_str_is(kap_sym_str(t->ingress_dbs[i]->source.db), all->inputs[k].db))
+                continue;
+            const int64_t lag_ns = find_lag(all, all->inputs[k].name, until_ns);
+            latest_ns = KAP_MAX(latest_ns, lag_ns);
+        }
+    }
+    return latest_ns;
+}

@@ -1,0 +1,147 @@
+#include "stream/engine/ordered_input.h"
+
+#include "base/mem.h"
+#include "stream/engine/core.h"
+
+#include <stdatomic.h>
+
+/* ---- the clock ---- */
+
+int64_t kap_engine_now(const struct kap_engine *e)
+{
+    return kap_engine_is_ordered(e) ? kap_clock_mono(e->clock) + e->ahead_ns : kap_clock_wall(e->clock);
+}
+
+static int64_t wall_for_nodes(void *engine)
+{
+    const int64_t pinned_ns = kap_pinned_time();
+    return pinned_ns ? pinned_ns : kap_engine_now(engine);
+}
+
+static int64_t mono_for_nodes(void *engine)
+{
+    return kap_clock_mono(((const struct kap_engine *)engine)->clock);
+}
+
+const struct kap_clock *kap_engine_clock(struct kap_engine *e)
+{
+    e->node_clock = (struct kap_clock){ wall_for_nodes, mono_for_nodes, e };
+    return &e->node_clock;
+}
+
+/* ---- entries ---- */
+
+struct tick {
+    struct kap_msg msg;
+    struct kap_entry_time at;
+};
+
+static void run_tick(struct kap_worker *w, struct kap_msg *m)
+{
+    kap_worker_begin_entry(w, &((struct tick *)(void *)m)->at);
+    kap_free(m);
+}
+
+static void send_tick(struct kap_worker *w, const struct kap_entry_time *at)
+{
+    struct tick *t = KAP_NEW(struct tick);
+    *t = (struct tick){ { .run = run_tick }, *at };
+    kap_worker_send(w, &t->msg);
+}
+
+void kap_engine_begin_order(struct kap_engine *e, void (*tick)(void *ctx), void *ctx)
+{
+    if (!e->tick) {
+        e->tick = tick;
+        e->tick_ctx = ctx;
+    }
+    e->ahead_ns = kap_engine_wall_ahead(e);
+    e->is_ordered = true;
+    void *task;
+    kap_lock(&e->tasks_lock);
+    for (size_t i = 0; kap_map_next(e->tasks, &i, NULL, &task);) {
+        const struct kap_task *t = task;
+        if (t->state == KAP_TASK_RUNNING)
+            t->instance->has_replicas = true;
+    }
+    kap_unlock(&e->tasks_lock);
+}
+
+void kap_engine_end_order(struct kap_engine *e)
+{
+    e->is_ordered = false;
+    for (unsigned i = 0; i < e->nworkers; i++) /* They may be waiting for a tick. */
+        send_tick(&e->workers[i], &(struct kap_entry_time){ 0 });
+}
+
+bool kap_engine_is_ordered(const struct kap_engine *e)
+{
+    return e->is_ordered;
+}
+
+bool kap_input_is_ordered(const struct kap_input *in)
+{
+    return in->is_ordered;
+}
+
+struct kap_line_batch *kap_input_points(struct kap_input *in)
+{
+    return &in->batch;
+}
+
+void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct kap_entry_time *at)
+{
+    if (at->ahead_ns)
+        e->ahead_ns = at->ahead_ns;
+    if (at->clock_ns - e->applied_ns > KAP_OVERDUE_NS)
+        e->resumed_ns = at->clock_ns;
+    e->applied_ns = at->clock_ns;
+    if (in) {
+        in->at = *at;
+        kap_input_apply(in);
+        return;
+    }
+    for (unsigned i = 0; i < e->nworkers; i++)
+        send_tick(&e->workers[i], at);
+}
+
+struct firing {
+    struct kap_str task;
+    int64_t until_ns;
+};
+
+static void fire_due_timers(struct kap_worker *w, void *firing)
+{
+    const struct firing *f = firing;
+    struct kap_task *t;
+    while ((t = kap_worker_task(w, f->task, 0)) && kap_instance_next_timer(t->instance) &&
+           kap_instance_next_timer(t->instance) <= f->until_ns)
+        kap_worker_fire_timer(w, t, f->until_ns);
+}
+
+void kap_engine_fire_before_rows(struct kap_engine *e, struct kap_str task, int64_t query_ns)
+{
+    struct kap_worker *w = kap_engine_is_ordered(e) ? kap_task_worker(e, task) : NULL;
+    const int64_t now_ns = kap_engine_now(e);
+    if (w)
+        kap_worker_call(w, fire_due_timers, &(struct firing){ task, KAP_MIN(query_ns, now_ns) });
+}
+
+bool kap_engine_is_idle(const struct kap_engine *e)
+{
+    for (unsigned i = 0; i < e->nworkers; i++)
+        if (atomic_load(&e->workers[i].queued_bytes))
+            return false;
+    return true;
+}
+
+/* In a cluster only entries advance the position, as it has the same meaning on all members. */
+int64_t kap_engine_position(struct kap_engine *e)
+{
+    kap_lock(&e->order_lock);
+    if (!kap_engine_is_ordered(e))
+        e->logged_ns = KAP_MAX(e->logged_ns, kap_clock_wall(e->clock));
+    const int64_t latest_ns = e->logged_ns;
+    kap_unlock(&e->order_lock);
+    return latest_ns;
+}

@@ -1,0 +1,110 @@
+#include "stream/nodes/alert_fields.h"
+
+#include "base/mem.h"
+#include "stream/nodes/alert_impl.h"
+
+#include <ctype.h>
+
+void kap_alert_only_fields(struct kap_graph_node *alert, const struct kap_columns *of_handlers)
+{
+    ((struct config *)alert->config)->event_columns = of_handlers;
+}
+
+struct kap_str kap_alert_category(const struct kap_graph_node *alert)
+{
+    return ((const struct config *)alert->config)->category;
+}
+
+struct kap_str kap_alert_topic(const struct kap_graph_node *alert)
+{
+    return ((const struct config *)alert->config)->topic;
+}
+
+void alert_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+{
+    const struct config *cfg = node->config;
+    for (int l = KAP_LEVEL_INFO; l < LEVELS; l++) {
+        if (cfg->levels[l])
+            fn(ctx, cfg->levels[l]);
+        if (cfg->resets[l])
+            fn(ctx, cfg->resets[l]);
+    }
+    if (cfg->when)
+        fn(ctx, cfg->when);
+}
+
+/* The name in `.name` or ` "name"` at the beginning of the text; "": it begins with something else. */
+static struct kap_str field_at(struct kap_str text)
+{
+    size_t n = 1;
+    if (text.n && text.p[0] == '.') {
+        while (n < text.n && (isalnum((unsigned char)text.p[n]) || text.p[n] == '_' || (text.p[n] & 0x80)))
+            n++;
+        return kap_strn(text.p + 1, n - 1);
+    }
+    text = kap_str_trim(text);
+    while (n < text.n && text.p[n] != '"' && text.p[n] != '\\')
+        n++;
+    return n < text.n && text.p[0] == '"' && text.p[n] == '"' ? kap_strn(text.p + 1, n - 1) : KAP_STR("");
+}
+
+/* Any other use of .Fields than with a constant name may read all. */
+static void add_template(struct kap_columns *c, struct kap_str text)
+{
+    static const char word[] = ".Fields";
+    const char *at;
+    while (text.n && (at = memmem(text.p, text.n, word, sizeof word - 1)) != NULL) {
+        at += sizeof word - 1;
+        text = kap_strn(at, text.n - (size_t)(at - text.p));
+        const struct kap_str name = field_at(text);
+        if (name.n)
+            kap_columns_add(c, kap_sym(name));
+        else
+            c->all = true;
+    }
+}
+
+static void add_expression(void *ctx, const struct kap_expr *e)
+{
+    kap_columns_expr(ctx, e);
+}
+
+void alert_needs(const struct kap_graph_node *node, struct kap_columns *c)
+{
+    const struct config *cfg = node->config;
+    c->tags = true;
+    c->all |= !cfg->event_columns || cfg->event_columns->all;
+    if (c->all)
+        return;
+    for (size_t i = 0; i < cfg->event_columns->n; i++)
+        kap_columns_add(c, cfg->event_columns->names[i]);
+    alert_expressions(node, add_expression, c);
+    add_template(c, cfg->message);
+    add_template(c, cfg->details);
+    kap_columns_below(node, c);
+}
+
+/* A node without expressions may compute its results from any field. */
+bool alert_reads_response(const struct kap_graph_node *alert)
+{
+    KAP_AUTO_FREE bool *is_above = KAP_ARRAY(bool, alert->graph->n);
+    struct kap_columns read = { 0 };
+    bool reads = false;
+    is_above[alert->index] = true;
+    for (size_t i = alert->index + 1; i-- > 0 && !reads;) {
+        const struct kap_graph_node *node = alert->graph->nodes[i];
+        const struct kap_node_run *run = node->type->run;
+        if (!is_above[i] || !run)
+            continue;
+        for (size_t k = 0; k < node->nparents; k++)
+            is_above[node->parents[k]->index] = true;
+        if (run->response_field)
+            reads = run->response_field(node).n > 0 && kap_columns_has(&read, kap_sym(run->response_field(node)));
+        else if (run->expressions)
+            run->expressions(node, add_expression, &read);
+        else
+            read.all = true;
+    }
+    kap_columns_done(&read);
+    return reads;
+}

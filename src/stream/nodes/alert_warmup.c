@@ -1,0 +1,137 @@
+/* What the alert node cannot know yet, because nodes above it have begun without state. */
+#include "stream/nodes/alert_impl.h"
+
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "stream/nodes/state_tracking.h"
+#include "stream/runtime/lookback.h"
+
+/* --- counts and durations ---
+ * A stateDuration or stateCount node that begins without state, or from an old checkpoint, counts from the first point
+ * that it sees, although its condition may have been true for long. Its field is then only a lower bound. An open alert
+ * must not recover because of such a value, and be raised again when the count has caught up. So the alert node
+ * ignores a point whose level would be as high as before with a higher value. This ends with the first point that
+ * has a certain level: the condition is false, or the count has reached the threshold. */
+
+#define VERY_LONG (INT64_C(1) << 40)
+
+/* Whether the run of true conditions may be longer than the value says. A duration that reaches back to the latest
+ * message of the alert is certain: the node has kept its state. */
+static bool is_lower_bound(const struct kap_tracking_config *c, const struct kap_value *v, int64_t time_ns,
+                           int64_t seen_ns)
+{
+    if (c->counts_points)
+        return v->type == KAP_INT && v->i > 0;
+    return v->type == KAP_FLOAT && v->f >= 0 &&
+           v->f * (double)c->unit_ns * (1 + 1e-9) < (double)time_ns - (double)seen_ns;
+}
+
+/* Raises the lower bounds in `fields` to `high`. False: there is none. */
+static bool raise_bounds(const struct kap_node *n, const struct kap_point *p, int64_t seen_ns, int64_t high,
+                         struct kap_field_buf *fields)
+{
+    bool any = false;
+    for (const struct kap_graph_node *up = kap_node_graph(n); up->nparents == 1;) {
+        up = up->parents[0];
+        if (up->type->run != &kap_tracking_run)
+            continue;
+        const struct kap_tracking_config *c = up->config;
+        const struct kap_sym *key = kap_sym(c->as);
+        const struct kap_value *v = kap_point_field(p, key);
+        if (!v || !is_lower_bound(c, v, p->time_ns, seen_ns))
+            continue;
+        if (!any)
+            kap_field_buf_copy(fields, p->fields, p->nfields);
+        kap_field_buf_set(fields, key, c->counts_points ? kap_value_i(high) : kap_value_f((double)high));
+        any = true;
+    }
+    return any;
+}
+
+/* An expression with a state, such as sigma(), must not see a point twice. */
+static bool has_states(const struct compiled *c)
+{
+    bool any = false;
+    for (int l = KAP_LEVEL_INFO; l < LEVELS; l++)
+        any = any || c->level_states[l] || c->reset_states[l];
+    return any;
+}
+
+bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *g, const struct kap_point *p,
+                       enum kap_level level)
+{
+    const enum kap_level current = alert_current_level(g);
+    if (level >= current || has_states(s->compiled))
+        return false;
+    /* A periodic condition such as "state_count" % 2 == 0 may hold for one high value by chance, but not for the next one too. */
+    for (int64_t high = VERY_LONG; high <= VERY_LONG + 1; high++) {
+        if (!raise_bounds(n, p, g->alerted->seen_ns, high, &s->fields))
+            return false;
+        const struct kap_point longest = kap_point_with(p, &s->fields);
+        if (!alert_level_of(n, s, &longest, current, &level) || level < current)
+            return false;
+    }
+    return true;
+}
+
+/* --- windows ---
+ * A window that begins without state emits its first results from a part of its period. They must not lower the level of
+ * an alert that is older than the window's points. After a change of the script they must not raise one either, as the
+ * change would be the only cause. A new task does raise alerts for them, as in Kapacitor. */
+
+/* A node in between may drop results, so the results of a window by count are not counted for longer than this. */
+#define COUNTS_NS KAP_HOUR
+
+void alert_lost_past(struct kap_node *n, void *state, const struct kap_lost_past *lost)
+{
+    const struct kap_partial_lookback reach = kap_lookback_partial(kap_node_graph(n), lost->kept);
+    const int64_t span_ns = reach.ns;
+    struct counting *counting = &((struct state *)state)->counting;
+    const bool is_filled = lost->first_ns <= lost->last_ns, by_change = lost->kept != NULL;
+    const bool is_full = is_filled && (uint64_t)lost->last_ns - (uint64_t)lost->first_ns >= (uint64_t)span_ns;
+    if (reach.results > 0 && !is_filled && !counting->seen)
+        *counting = (struct counting){ kap_map_new(), reach.results, kap_node_now(n) + COUNTS_NS, by_change };
+    if (span_ns > 0 && (by_change || !is_full))
+        ((struct state *)state)->partial = (struct partial){
+            .span_ns = span_ns, .since_ns = lost->first_ns, .by_change = by_change, .is_saved = by_change || is_filled
+        };
+}
+
+bool alert_lacks_points(struct kap_node *n, struct state *s, const struct group *g, const struct kap_alert_verdict *v,
+                        int64_t end_ns)
+{
+    struct partial *p = &s->partial;
+    p->since_ns = KAP_MIN(p->since_ns, KAP_MIN(v->time_ns, end_ns));
+    const uint64_t spans = ((uint64_t)end_ns - (uint64_t)p->since_ns) / (uint64_t)p->span_ns;
+    if (spans > 1) /* Until then a group whose data had paused may still emit an earlier window. */
+        *p = (struct partial){ 0 };
+    const enum kap_level current = alert_current_level(g);
+    if (spans > 0 || v->level == current)
+        return false;
+    if (!p->by_change && (v->level > current || g->alerted->first_ns >= p->since_ns))
+        return false;
+    if (!p->is_logged)
+        kap_log(KAP_LOG_INFO, "kapacitor", "alerts keep their levels until the windows of the task are full",
+                kap_kv_n("task", kap_node_task(n)), kap_kv_s("node", kap_node_name(n)), kap_kv_d("period", p->span_ns));
+    p->is_logged = true;
+    return true;
+}
+
+bool alert_lacks_count(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
+                       enum kap_level level)
+{
+    struct counting *c = &s->counting;
+    const uintptr_t noted = (uintptr_t)kap_map_get(c->seen, kap_group_id(kg)), seen = noted / 2 + 1;
+    const enum kap_level current = alert_current_level(g);
+    const bool was_open = noted ? noted % 2 : current != KAP_LEVEL_OK;
+    if (seen / 2 > (uint64_t)c->results || kap_node_now(n) > c->until_ns) { /* slower groups have had their time too */
+        kap_map_free(KAP_STEAL(c->seen));
+        return false;
+    }
+    (void)kap_map_put(c->seen, kap_group_id(kg), (void *)(2 * seen + was_open));
+    if (seen > (uint64_t)c->results || level == current)
+        return false;
+    return c->by_change || (level < current && was_open);
+}

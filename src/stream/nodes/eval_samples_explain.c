@@ -1,0 +1,438 @@
+/* Explains why an alert was or was not raised: evaluates the conditions with the values at a time, and shows how far
+ * they were from being true. */
+#include "stream/nodes/eval_samples_impl.h"
+
+#include "base/duration.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "stream/nodes/measure.h"
+#include "stream/nodes/nodes.h"
+#include "stream/nodes/state_tracking.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { EVENTS_SHOWN = 200 };
+
+struct moment { /* of a series: its values at a time */
+    const struct kap_eval_samples_rest *r;
+    const struct kap_eval_samples_series *s;
+    int64_t time_ns;
+    const float *row;
+    enum kap_level level;
+    struct kap_field fields[KAP_EVAL_SAMPLES_NAMES];
+    size_t nfields;
+    struct kap_lambda_env point; /* of these fields */
+    struct kap_arena *arena;
+};
+
+static struct kap_value value_of(const struct kap_eval_samples_rest *r, size_t i, double v)
+{
+    return r->types[i] == KAP_INT ? kap_value_i((int64_t)v) : kap_value_f(v);
+}
+
+/* Rounds to the precision of a float: 96.1 instead of 96.0999985. */
+static double as_written(float v)
+{
+    char text[32];
+    if (!isfinite(v))
+        return (double)v;
+    snprintf(text, sizeof text, "%.7g", (double)v);
+    return strtod(text, NULL);
+}
+
+/* Sample s->n stands for the latest point. */
+static void load_sample(struct moment *m, size_t sample)
+{
+    const struct kap_eval_samples_series *s = m->s;
+    const bool is_last = sample == s->n;
+    m->nfields = 0;
+    m->time_ns = is_last ? s->last_ns : kap_eval_sample(s, sample)->time_ns;
+    m->level = is_last ? s->level : (enum kap_level)kap_eval_sample(s, sample)->level;
+    m->row = is_last ? s->rows : kap_eval_samples_row(s, sample);
+    for (size_t i = 0; i < m->r->nnames; i++) {
+        const double v = is_last ? s->last[i] : as_written(m->row[i]);
+        if (!isnan(v))
+            m->fields[m->nfields++] = (struct kap_field){ m->r->columns[i].field, value_of(m->r, i, v) };
+    }
+    m->point = (struct kap_lambda_env){
+        .fields = m->fields, .nfields = m->nfields, .tags = s->tags, .time_ns = m->time_ns, .scratch = m->arena
+    };
+}
+
+/* Loads the latest sample up to that time. False: there is none, and the latest point is loaded. */
+static bool find_moment(struct moment *m, int64_t at_ns)
+{
+    const struct kap_eval_samples_series *s = m->s;
+    const bool is_last = s->last_ns <= at_ns;
+    size_t n = 0;
+    while (!is_last && n < s->n && kap_eval_sample(s, n)->time_ns <= at_ns)
+        n++;
+    load_sample(m, n ? n - 1 : s->n);
+    return is_last || n > 0;
+}
+
+/* The first field of the moment that the expression reads; NULL: none. */
+static const struct kap_sym *find_field(const struct moment *m, const struct kap_expr *e)
+{
+    struct kap_columns read = { 0 };
+    size_t i = 0;
+    kap_columns_expr(&read, e);
+    while (i < m->nfields && !kap_columns_has(&read, m->fields[i].key))
+        i++;
+    kap_columns_done(&read);
+    return i < m->nfields ? m->fields[i].key : NULL;
+}
+
+/* The timer itself is shown if no number that it reads reaches the alert. */
+static struct kap_measure measure_level(const struct moment *m, int level)
+{
+    if (!m->r->levels[level])
+        return (struct kap_measure){ 0 };
+    const struct kap_expr *condition = kap_lambda_expr(m->r->levels[level]);
+    const struct kap_measure found = kap_measure_find(m->r->alert, &m->point, condition);
+    if (found.comparison.e || find_field(m, found.condition))
+        return found;
+    return (struct kap_measure){ condition, kap_comparison_find(&m->point, condition) };
+}
+
+/* The level to explain is the present one. For OK it is the lowest one with a limit, else the highest one. */
+static enum kap_level choose_level(const struct moment *m, const struct kap_measure *measures)
+{
+    int chosen = (int)m->level;
+    if (measures[chosen].condition)
+        return m->level;
+    for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL && !measures[chosen].comparison.e; l++)
+        if (measures[l].condition)
+            chosen = l;
+    return (enum kap_level)chosen;
+}
+
+/* --- writing --- */
+
+static void expression(struct kap_json *j, const char *key, const struct kap_expr *e)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_expr_format(&b, e);
+    kap_json_member_str(j, key, kap_buf_str(&b));
+}
+
+static void write_op(struct kap_json *j, enum kap_op op)
+{
+    kap_json_member_cstr(j, "op", op == KAP_OP_LT ? "<" : op == KAP_OP_LE ? "<=" : op == KAP_OP_GT ? ">" : ">=");
+}
+
+static void write_fields(const struct moment *m, struct kap_json *j)
+{
+    kap_json_key(j, "values");
+    kap_json_object(j);
+    for (size_t i = 0; i < m->nfields; i++) {
+        kap_json_keyn(j, kap_sym_str(m->fields[i].key));
+        if (m->fields[i].v.type == KAP_INT)
+            kap_json_i64(j, m->fields[i].v.i);
+        else
+            kap_json_f64(j, m->fields[i].v.f);
+    }
+    kap_json_object_end(j);
+    kap_json_key(j, "tags");
+    kap_json_object(j);
+    for (uint32_t i = 0; i < m->s->tags->n; i++)
+        kap_json_member_str(j, kap_sym_str(m->s->tags->v[i].key).p, m->s->tags->v[i].val);
+    kap_json_object_end(j);
+}
+
+static void write_operands(const struct moment *m, const struct kap_lambda *l, struct kap_json *j)
+{
+    const struct kap_sym *const *refs;
+    const size_t n = kap_lambda_refs(l, &refs);
+    kap_json_key(j, "operands");
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++)
+        for (size_t k = 0; k < m->nfields; k++) {
+            if (m->fields[k].key != refs[i])
+                continue;
+            KAP_AUTO_FREE char *name = kap_asprintf("\"%s\"", refs[i]->s);
+            kap_json_object(j);
+            kap_json_member_str(j, "text", kap_str(name));
+            kap_json_member_f64(j, "value",
+                                m->fields[k].v.type == KAP_INT ? (double)m->fields[k].v.i : m->fields[k].v.f);
+            kap_json_object_end(j);
+        }
+    kap_json_array_end(j);
+}
+
+static void write_condition(const struct moment *m, enum kap_level level, struct kap_json *j)
+{
+    const struct kap_lambda *l = m->r->levels[level];
+    const struct kap_comparison nearest = kap_comparison_find(&m->point, kap_lambda_expr(l)), *n = &nearest;
+    struct kap_value v;
+    kap_json_object(j);
+    kap_json_member_str(j, "level", kap_str(kap_level_name(level)));
+    expression(j, "text", kap_lambda_expr(l));
+    if (kap_measure_evaluate(&m->point, kap_lambda_expr(l), &v) && v.type == KAP_BOOL)
+        kap_json_member_bool(j, "holds", v.b);
+    write_operands(m, l, j);
+    if (n->e) {
+        kap_json_key(j, "nearest");
+        kap_json_object(j);
+        expression(j, "text", n->e);
+        kap_json_member_f64(j, "value", n->value);
+        write_op(j, n->op);
+        kap_json_member_f64(j, "limit", n->limit);
+        kap_json_member_f64(j, "short", n->missing);
+        kap_json_object_end(j);
+    }
+    kap_json_object_end(j);
+}
+
+/* "used was 84: WARNING needs more than 85" */
+static void write_sentence(enum kap_level level, const struct kap_measure *measure, struct kap_json *j)
+{
+    const struct kap_comparison *c = &measure->comparison;
+    if (!c->e)
+        return;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_comparison_write_name(c, &b);
+    kap_buf_adds(&b, " was ");
+    kap_measure_write_number(c->value, c->limit, &b);
+    kap_buf_addf(&b, ": %s needs ", kap_level_name(level));
+    kap_comparison_write_limit(c, &b);
+    kap_measure_write_timer(measure, &b);
+    kap_json_member_str(j, "sentence", kap_buf_str(&b));
+}
+
+/* Writes the values of a column for each sample, and the latest one. */
+static void write_column(const struct kap_eval_samples_series *s, size_t column, const char *key, struct kap_json *j)
+{
+    const bool more = s->n == 0 || kap_eval_sample(s, s->n - 1)->time_ns != s->last_ns;
+    kap_json_key(j, key);
+    kap_json_array(j);
+    for (size_t i = 0; i < s->n + more; i++) {
+        const float *row = i < s->n ? kap_eval_samples_row(s, i) : s->rows;
+        const double v = column < s->width ? as_written(row[column]) : NAN;
+        if (isnan(v))
+            kap_json_null(j);
+        else
+            kap_json_f64(j, v);
+    }
+    kap_json_array_end(j);
+}
+
+/* Finds the input to show: the first field of a batch, else one of the farthest node above. */
+static const struct kap_eval_samples_column *find_input(const struct kap_eval_samples_rest *r)
+{
+    const struct kap_eval_samples_column *found = NULL;
+    for (size_t a = 0; a < r->nabove; a++)
+        for (size_t c = r->nnames; c < r->ncolumns; c++) {
+            if (r->columns[c].kind == KAP_EXPLANATION_LOWEST)
+                return &r->columns[c];
+            if (r->columns[c].node == r->above[a].node && r->columns[c].field &&
+                (!found || found->node != r->above[a].node))
+                found = &r->columns[c];
+        }
+    return found;
+}
+
+/* Whether the values of the node's output reach the alert unchanged. */
+static bool passes_unchanged(const struct kap_graph_node *node, const struct kap_graph_node *alert)
+{
+    const struct kap_graph_node *n = alert->nparents ? alert->parents[0] : NULL;
+    while (n && n != node && (n->type->run == &kap_tracking_run || n->type == &kap_node_where))
+        n = n->parents[0];
+    return n == node;
+}
+
+static void write_input(const struct moment *m, struct kap_json *j)
+{
+    const struct kap_eval_samples_column *c = find_input(m->r);
+    if (!c || (c->kind == KAP_EXPLANATION_FIELD && passes_unchanged(c->node, m->r->alert)))
+        return;
+    const size_t i = (size_t)(c - m->r->columns);
+    kap_json_key(j, "came");
+    kap_json_object(j);
+    kap_json_member_str(j, "node", kap_str(c->node->name));
+    kap_json_member_str(j, "field", kap_sym_str(c->field));
+    if (c->kind == KAP_EXPLANATION_LOWEST) {
+        write_column(m->s, i, "lowest", j);
+        write_column(m->s, i + 1, "highest", j); /* the two columns are adjacent */
+    } else {
+        write_column(m->s, i, "values", j);
+    }
+    kap_json_object_end(j);
+}
+
+/* Writes the name of the curve, and its values for the first n samples. */
+static void write_curve(const struct moment *m, const struct kap_measure *shown, size_t n, struct kap_json *j)
+{
+    const struct kap_sym *read = shown->condition ? find_field(m, shown->condition) : NULL;
+    const struct kap_expr field = { .kind = KAP_EXPR_REFERENCE,
+                                    .name = kap_sym_str(read ? read : m->r->columns[0].field) };
+    const struct kap_comparison curve = { .left = shown->comparison.e ? shown->comparison.left : &field };
+    struct moment sample = { .r = m->r, .s = m->s, .arena = m->arena };
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_comparison_write_name(&curve, &name);
+    kap_json_member_str(j, "field", kap_buf_str(&name));
+    kap_json_key(j, "values");
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++) {
+        double v;
+        load_sample(&sample, i);
+        if (kap_measure_evaluate_number(&sample.point, curve.left, &v))
+            kap_json_f64(j, v);
+        else
+            kap_json_null(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void write_series(const struct moment *m, const struct kap_measure *shown, struct kap_json *j)
+{
+    const struct kap_eval_samples_series *s = m->s;
+    const bool more = s->n == 0 || kap_eval_sample(s, s->n - 1)->time_ns != s->last_ns;
+    kap_json_key(j, "series");
+    kap_json_object(j);
+    write_curve(m, shown, s->n + more, j);
+    kap_json_member_time(j, "from", s->n ? kap_eval_sample(s, 0)->time_ns : s->last_ns);
+    kap_json_key(j, "times");
+    kap_json_array(j);
+    for (size_t i = 0; i < s->n + more; i++)
+        kap_json_i64(j, (i < s->n ? kap_eval_sample(s, i)->time_ns : s->last_ns) / KAP_MS);
+    kap_json_array_end(j);
+    kap_json_key(j, "levels");
+    kap_json_array(j);
+    for (size_t i = 0; i < s->n + more; i++)
+        kap_json_i64(j, i < s->n ? kap_eval_sample(s, i)->level : (int64_t)s->level);
+    kap_json_array_end(j);
+    write_input(m, j);
+    kap_json_object_end(j);
+}
+
+static bool have_same_value(const struct kap_comparison *a, const struct kap_comparison *b)
+{
+    KAP_AUTO_BUF struct kap_buf first = { 0 }, second = { 0 };
+    if (!a->e || !b->e)
+        return false;
+    kap_comparison_write_name(a, &first);
+    kap_comparison_write_name(b, &second);
+    return kap_str_eq(kap_buf_str(&first), kap_buf_str(&second));
+}
+
+/* Only limits of the curve are written. */
+static void write_limits(const struct kap_measure *measures, const struct kap_measure *shown, struct kap_json *j)
+{
+    kap_json_key(j, "limits");
+    kap_json_array(j);
+    for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL; l++) {
+        const struct kap_comparison *c = &measures[l].comparison;
+        if (!have_same_value(c, &shown->comparison))
+            continue;
+        kap_json_object(j);
+        kap_json_member_str(j, "level", kap_str(kap_level_name((enum kap_level)l)));
+        write_op(j, c->op);
+        kap_json_member_f64(j, "value", c->limit);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void write_events(const struct kap_eval_samples_rest *r, struct kap_json *j)
+{
+    size_t n = 0;
+    kap_json_key(j, "events");
+    kap_json_array(j);
+    for (const struct kap_eval_samples_series *s = r->first; s && n < EVENTS_SHOWN; s = s->next, n++)
+        kap_json_cstr(j, s->id);
+    kap_json_array_end(j);
+}
+
+/* --- choosing --- */
+
+/* How far a series is from the next level. Series that are not OK come first. */
+static double distance(const struct kap_eval_samples_rest *r, const struct kap_eval_samples_series *s,
+                       struct kap_arena *arena)
+{
+    struct moment m = { .r = r, .s = s, .arena = arena };
+    if (s->level != KAP_LEVEL_OK)
+        return -(double)s->level;
+    for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL && find_moment(&m, INT64_MAX); l++) {
+        const struct kap_comparison n = measure_level(&m, l).comparison;
+        if (n.e)
+            return n.missing;
+    }
+    return INFINITY;
+}
+
+static const struct kap_eval_samples_series *choose(const struct kap_eval_samples_rest *r, struct kap_str event,
+                                                    struct kap_arena *arena)
+{
+    enum { LOOKED_AT = 500 }; /* the task is blocked meanwhile */
+    const struct kap_eval_samples_series *best = NULL;
+    double least = INFINITY;
+    size_t n = 0;
+    for (const struct kap_eval_samples_series *s = r->first; s; s = s->next) {
+        if (event.n && kap_str_is(event, s->id))
+            return s;
+        if (event.n || n++ >= LOOKED_AT)
+            continue;
+        const double d = distance(r, s, arena);
+        if (!best || d < least) {
+            best = s;
+            least = d;
+        }
+    }
+    return best;
+}
+
+static void add_value(struct kap_explanation_values *values, const struct kap_eval_samples_column *c, double v)
+{
+    if (values->n < KAP_EXPLANATION_VALUES && !isnan(v))
+        values->v[values->n++] = (struct kap_explanation_value){ c->node, c->field, c->kind, v };
+}
+
+/* Adds the outputs of the nodes above at that time. */
+static void add_values(const struct moment *m, struct kap_explanation_values *values)
+{
+    const struct kap_eval_samples_rest *r = m->r;
+    for (size_t a = 0; a < r->nabove; a++)
+        for (size_t i = 0; i < m->nfields && r->above[a].passes_it; i++) {
+            const struct kap_value *v = &m->fields[i].v;
+            const struct kap_eval_samples_column c = { r->above[a].node, m->fields[i].key, KAP_EXPLANATION_FIELD };
+            add_value(values, &c, v->type == KAP_INT ? (double)v->i : v->f);
+        }
+    for (size_t c = r->nnames; c < m->s->width; c++)
+        add_value(values, &r->columns[c], as_written(m->row[c]));
+}
+
+bool kap_eval_samples_explain(const struct kap_eval_samples *j, const struct kap_explanation *q,
+                              struct kap_explanation_values *values, struct kap_json *out)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_measure measures[KAP_EVAL_SAMPLES_LEVELS] = { 0 };
+    const struct kap_eval_samples_rest *r = j->rest;
+    struct moment m = { .r = r, .arena = arena, .s = r ? choose(r, q->event, arena) : NULL };
+    if (!m.s)
+        return false;
+    kap_json_member_str(out, "event", kap_str(m.s->id));
+    write_events(r, out);
+    const bool has_sample = find_moment(&m, q->at_ns);
+    for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL; l++)
+        measures[l] = measure_level(&m, l);
+    const enum kap_level shown = choose_level(&m, measures);
+    write_series(&m, &measures[shown], out);
+    if (!has_sample)
+        return true; /* there were no samples at that time */
+    kap_json_member_time(out, "at", m.time_ns);
+    kap_json_member_str(out, "level", kap_str(kap_level_name(m.level)));
+    write_fields(&m, out);
+    add_values(&m, values);
+    kap_json_key(out, "conditions");
+    kap_json_array(out);
+    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
+        if (r->levels[l])
+            write_condition(&m, (enum kap_level)l, out);
+    kap_json_array_end(out);
+    write_limits(measures, &measures[shown], out);
+    write_sentence(shown, &measures[shown], out);
+    return true;
+}

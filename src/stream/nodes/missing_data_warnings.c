@@ -1,0 +1,104 @@
+#include "stream/nodes/missing_data_warnings.h"
+
+#include "base/mem.h"
+#include "stream/nodes/absent.h"
+#include "stream/nodes/from.h"
+#include "stream/nodes/nodes.h"
+#include "stream/nodes/query.h"
+#include "stream/nodes/query_flux.h"
+
+static bool has_alert(const struct kap_graph *g)
+{
+    for (size_t i = 0; i < g->n; i++)
+        if (g->nodes[i]->type == &kap_node_alert)
+            return true;
+    return false;
+}
+
+static bool is_output(const struct kap_node_type *type)
+{
+    return type->no_children || type == &kap_node_http_post || type->uses_host || type->any_options ||
+           strcmp(type->kind, "udf") == 0;
+}
+
+bool kap_serves_only_alerts(const struct kap_graph_node *node)
+{
+    const struct kap_graph *g = node->graph;
+    if (!has_alert(g))
+        return false;
+    KAP_AUTO_FREE const struct kap_graph_node **found = KAP_ARRAY(const struct kap_graph_node *, g->n);
+    KAP_AUTO_FREE bool *is_found = KAP_ARRAY(bool, g->n);
+    size_t n = 0;
+    found[n++] = node;
+    for (size_t i = 0; i < n; i++) {
+        if (is_output(found[i]->type))
+            return false;
+        for (size_t k = 0; found[i]->type != &kap_node_alert && k < found[i]->nchildren; k++) {
+            const struct kap_graph_node *child = found[i]->children[k];
+            if (!is_found[child->index])
+                found[n++] = child;
+            is_found[child->index] = true;
+        }
+    }
+    return true;
+}
+
+static bool takes_old_points(const struct kap_graph_node *node)
+{
+    const struct kap_from *from = node->config;
+    return node->type == &kap_node_from && node->parents[0]->type == &kap_node_stream && !from->has_max_age &&
+           !from->lateness_ns && kap_from_max_age(node) == 0;
+}
+
+/* The from or query node whose points reach the alert with the fields that they came with; NULL: there is none. */
+static const struct kap_graph_node *source_of_fields(const struct kap_graph_node *alert)
+{
+    const struct kap_graph_node *node = alert->parents[0];
+    while (node->type == &kap_node_group_by || node->type == &kap_node_window || node->type == &kap_node_where)
+        node = node->parents[0];
+    const bool is_source = node->type == &kap_node_from || node->type == &kap_node_query ||
+                           node->type == &kap_node_query_flux;
+    return is_source ? node : NULL;
+}
+
+/* Telegraf writes these measurements in lines with different fields. */
+static bool has_several_lines(const struct kap_graph_node *source)
+{
+    const struct kap_from *from = source->config;
+    return source->type == &kap_node_from &&
+           (kap_str_is(from->measurement, "system") || kap_str_is(from->measurement, "swap") ||
+            kap_str_is(from->measurement, "net"));
+}
+
+static bool may_recover_on_error(const struct kap_graph_node *node, bool has_config)
+{
+    const struct kap_graph_node *source = node->type == &kap_node_alert && kap_alert_recovers_on_error(node)
+                                              ? source_of_fields(node)
+                                              : NULL;
+    return source && (has_config || has_several_lines(source));
+}
+
+void kap_graph_missing_data_warnings(const struct kap_graph *g, bool has_config,
+                                     void (*fn)(void *ctx, const struct kap_graph_node *node, const char *text),
+                                     void *ctx)
+{
+    if (!has_alert(g))
+        return;
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_graph_node *node = g->nodes[i];
+        if (may_recover_on_error(node, has_config))
+            fn(ctx, node,
+               "a point without the fields of the conditions counts as OK; use .keepLevelOnError(), or set [task] "
+               "keep-level-on-error");
+        if (has_config && takes_old_points(node))
+            fn(ctx, node,
+               kap_serves_only_alerts(node) ? "old points that are written again change the level of alerts; use "
+                                              ".maxAge(1h), or set [task] max-point-age"
+                                            : "old points that are written again change the level of alerts; "
+                                              ".maxAge(1h) drops them, also for the other outputs");
+        if (!g->defaults.fill_absent_counts && kap_absent_of_counts(node).fill != KAP_ABSENT_NONE)
+            fn(ctx, node,
+               "InfluxDB returns no series when a count is 0, so the alert keeps its level; use .fillAbsent(), or set "
+               "[task] fill-absent-counts");
+    }
+}

@@ -1,0 +1,89 @@
+#include "stream/nodes/quickselect.h"
+#include "base/mem.h"
+
+enum { SMALL = 16 };
+
+/* The bits as an unsigned number of the same order. */
+static uint64_t key_of(union kap_ring_cell v, enum kap_type type)
+{
+    uint64_t u;
+    if (type == KAP_FLOAT)
+        v.f += 0.0; /* -0 is 0 */
+    memcpy(&u, &v, sizeof u);
+    const uint64_t sign = UINT64_C(1) << 63;
+    if (type == KAP_FLOAT && (u & sign))
+        return ~u;
+    return u ^ sign;
+}
+
+void kap_quickselect_begin(struct kap_quickselect *o, const struct kap_reduce_column *col)
+{
+    *o = (struct kap_quickselect){ .n = col->ring->n, .type = col->type };
+    o->v = kap_alloc(o->n * sizeof *o->v);
+    o->keys = kap_alloc(o->n * sizeof *o->keys);
+    size_t at = 0;
+    for (struct kap_ring_span span = { 0 }; kap_ring_next_span(col->ring, col->key, &span);)
+        for (uint32_t i = 0; i < span.n; i++, at++) {
+            o->v[at] = span.v[i];
+            o->keys[at] = key_of(span.v[i], col->type);
+        }
+}
+
+void kap_quickselect_done(struct kap_quickselect *o)
+{
+    kap_free(o->v);
+    kap_free(o->keys);
+    *o = (struct kap_quickselect){ 0 };
+}
+
+static int by_key(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return x < y ? -1 : x > y;
+}
+
+static uint64_t median_of_3(uint64_t a, uint64_t b, uint64_t c)
+{
+    const uint64_t low = KAP_MIN(a, b), high = KAP_MAX(a, b);
+    return KAP_MAX(low, KAP_MIN(high, c));
+}
+
+/* The key at rank k; keys before it are not larger, keys behind it not smaller. */
+static uint64_t select_key(uint64_t *keys, size_t n, size_t k)
+{
+    size_t low = 0, high = n; /* [low, high) is not in order yet */
+    unsigned left = 2 * (64 - (unsigned)__builtin_clzll(n | 1));
+    while (high - low > SMALL && left--) {
+        const uint64_t pivot = median_of_3(keys[low], keys[low + (high - low) / 2], keys[high - 1]);
+        size_t i = low, j = high - 1;
+        for (;;) {
+            while (keys[i] < pivot)
+                i++;
+            while (keys[j] > pivot)
+                j--;
+            if (i >= j)
+                break;
+            const uint64_t t = keys[i];
+            keys[i++] = keys[j];
+            keys[j--] = t;
+        }
+        const size_t split = i > j ? i : i + 1; /* [low, split) <= pivot <= [split - 1, high) */
+        if (k < split)
+            high = split;
+        else
+            low = split;
+    }
+    qsort(keys + low, high - low, sizeof *keys, by_key);
+    return keys[k];
+}
+
+size_t kap_quickselect_index(struct kap_quickselect *o, size_t rank)
+{
+    const uint64_t key = select_key(o->keys, o->n, rank);
+    size_t before = 0, index = 0;
+    for (size_t i = 0; i < o->n; i++)
+        before += o->keys[i] < key;
+    for (size_t equal = rank - before;; index++)
+        if (key_of(o->v[index], o->type) == key && equal-- == 0)
+            return index;
+}

@@ -1,0 +1,287 @@
+/* Offers a node's outputs to its other replicas in blocks, and emits the blocks that count. */
+#include "stream/runtime/agreed_outputs.h"
+
+#include "base/data/binary.h"
+#include "base/mem.h"
+#include "base/random.h"
+#include "base/timeouts.h"
+#include "stream/runtime/jobs.h"
+#include "stream/runtime/instance.h"
+
+enum {
+    BLOCK_OUTPUTS = 512,    /* Blocks end at multiples of it, so replicas that have used different blocks meet again. */
+    BLOCK_BYTES = 60 << 10, /* Such a block fits into an entry of the log. */
+    OWING_GROUPS = 1 << 16, /* A function that invents groups would add to `owed` for ever. */
+};
+
+struct offer {
+    struct kap_node_job job;
+    const struct kap_services *services;
+    struct kap_buf task, name, block;
+    bool yields, is_own; /* own: `block` is still the one that was offered */
+};
+
+struct kap_agreed {
+    struct kap_node *node;
+    void (*emit)(struct kap_node *n, void *state, struct kap_str output);
+    uint64_t origin;      /* a hash of the first input; 0: there was none */
+    uint64_t emitted;     /* outputs since then */
+    struct kap_buf own;   /* outputs, each after its group and length, as in a block */
+    size_t done;          /* bytes of them that were emitted or discarded */
+    struct kap_map *owed; /* by group: the number of own outputs to discard */
+    struct kap_jobs *jobs;
+    struct offer *offer; /* NULL: none is in progress */
+    bool has_supplied, was_loaded;
+};
+
+struct output {
+    uint64_t group;
+    struct kap_str bytes;
+};
+
+static bool read_output(struct kap_reader *r, struct output *ret)
+{
+    ret->group = kap_get_le64(r, "group");
+    ret->bytes = kap_get_bytes(r, "output");
+    return !r->bad;
+}
+
+static struct kap_str get_waiting(const struct kap_agreed *a)
+{
+    return a->done < a->own.n ? kap_strn(a->own.p + a->done, a->own.n - a->done) : KAP_STR("");
+}
+
+static uint64_t get_owed(const struct kap_agreed *a, uint64_t group)
+{
+    return (uintptr_t)kap_map_get(a->owed, kap_strn((const char *)&group, sizeof group));
+}
+
+static void set_owed(struct kap_agreed *a, uint64_t group, uint64_t outputs)
+{
+    const struct kap_str key = kap_strn((const char *)&group, sizeof group);
+    kap_map_del(a->owed, key);
+    if (outputs && kap_map_len(a->owed) < OWING_GROUPS)
+        kap_map_put(a->owed, key, (void *)(uintptr_t)outputs);
+}
+
+/* --- the numbering --- */
+
+/* A state that is not that of a running replica may lack input. Its numbers would then fetch old blocks in place of new outputs. */
+static void check_loaded_origin(struct kap_agreed *a)
+{
+    if (a->was_loaded && !kap_node_continues_replica(a->node)) {
+        a->origin = get_waiting(a).n ? kap_str_hash(get_waiting(a)) | 1 : 0;
+        a->emitted = 0;
+    }
+    a->was_loaded = false;
+}
+
+void kap_agreed_note_input(struct kap_agreed *a, struct kap_str input)
+{
+    check_loaded_origin(a);
+    if (a->origin || !a->node->instance->is_live)
+        return;
+    a->origin = kap_str_hash(input) | 1;
+    a->emitted = 0;
+}
+
+void kap_agreed_note_loss(struct kap_agreed *a)
+{
+    a->origin = kap_random_system_seed() | 1;
+}
+
+bool kap_agreed_pass_output(struct kap_agreed *a)
+{
+    check_loaded_origin(a);
+    const bool passes = !get_waiting(a).n && !(a->origin && kap_node_has_replicas(a->node));
+    a->emitted += passes;
+    return passes;
+}
+
+void kap_agreed_add_output(struct kap_agreed *a, uint64_t group, struct kap_str output)
+{
+    kap_add_le64(&a->own, group);
+    kap_add_str(&a->own, output);
+}
+
+size_t kap_agreed_count_bytes(const struct kap_agreed *a)
+{
+    return get_waiting(a).n;
+}
+
+/* --- an offer, on its thread --- */
+
+static bool supply_block(void *offer, struct kap_shared_call_result *ret)
+{
+    if (ret)
+        kap_buf_add(&ret->data, kap_buf_str(&((const struct offer *)offer)->block));
+    return true;
+}
+
+static bool make_offer(struct kap_node_job *job, const _Atomic bool *cancel)
+{
+    struct offer *o = (struct offer *)(void *)job;
+    struct kap_shared_call_result result = { 0 };
+    const struct kap_shared_call_spec work = { .task = kap_buf_str(&o->task),
+                                               .name = kap_buf_str(&o->name),
+                                               .most_ns = KAP_TAKEOVER_NS,
+                                               .cancel = cancel,
+                                               .run = supply_block,
+                                               .ctx = o,
+                                               .yields = o->yields,
+                                               .is_of_leader = true };
+    const enum kap_shared_call_outcome end = o->services->run_once
+                                                 ? o->services->run_once(o->services->ctx, &work, &result)
+                                                 : KAP_SHARED_CALL_RAN;
+    o->is_own = result.data.n == 0;
+    kap_buf_done(o->is_own ? &result.data : &o->block);
+    if (!o->is_own)
+        o->block = result.data;
+    return end != KAP_SHARED_CALL_CANCELLED;
+}
+
+static void free_offer(struct kap_node_job *job)
+{
+    struct offer *o = (struct offer *)(void *)job;
+    kap_buf_done(&o->task);
+    kap_buf_done(&o->name);
+    kap_buf_done(&o->block);
+    kap_free(o);
+}
+
+/* --- blocks --- */
+
+static void discard_replaced(struct kap_agreed *a)
+{
+    struct output out;
+    for (struct kap_reader r = { .in = get_waiting(a) }; read_output(&r, &out) && get_owed(a, out.group);) {
+        set_owed(a, out.group, get_owed(a, out.group) - 1);
+        a->done = a->own.n - r.in.n;
+    }
+    if (a->done > a->own.n / 2) {
+        a->own.n -= a->done;
+        memmove(a->own.p, a->own.p + a->done, a->own.n);
+        a->done = 0;
+    }
+}
+
+static struct kap_str cut_block(const struct kap_agreed *a)
+{
+    const struct kap_str all = get_waiting(a);
+    struct kap_reader r = { .in = all };
+    struct output out;
+    size_t bytes = 0;
+    for (uint64_t left = BLOCK_OUTPUTS - a->emitted % BLOCK_OUTPUTS; left && read_output(&r, &out); left--) {
+        if (bytes && (all.n - r.in.n > BLOCK_BYTES || get_owed(a, out.group)))
+            break;
+        bytes = all.n - r.in.n;
+    }
+    return kap_strn(all.p, bytes);
+}
+
+static void start_offer(struct kap_agreed *a)
+{
+    discard_replaced(a);
+    const struct kap_str block = cut_block(a);
+    if (block.n == 0)
+        return;
+    struct offer *o = a->offer = KAP_NEW(struct offer);
+    *o = (struct offer){ { make_offer, free_offer }, kap_node_services(a->node), .yields = !a->has_supplied };
+    kap_buf_add(&o->task, kap_node_task(a->node));
+    kap_buf_addf(&o->name, "%s %.*s %llx %llu", kap_node_name(a->node), KAP_STR_ARG(kap_node_task_run(a->node)),
+                 (unsigned long long)a->origin, (unsigned long long)a->emitted);
+    kap_buf_add(&o->block, block);
+    kap_jobs_add(a->jobs, &o->job);
+}
+
+static void emit_block(struct kap_agreed *a)
+{
+    struct offer *o = KAP_STEAL(a->offer);
+    struct output out;
+    a->has_supplied = o->is_own;
+    if (o->is_own)
+        a->done += o->block.n;
+    for (struct kap_reader r = { .in = kap_buf_str(&o->block) }; read_output(&r, &out); a->emitted++) {
+        if (!o->is_own)
+            set_owed(a, out.group, get_owed(a, out.group) + 1);
+        a->emit(a->node, a->node->state, out.bytes);
+    }
+    kap_jobs_release_job(&o->job);
+}
+
+bool kap_agreed_emit_outputs(struct kap_agreed *a)
+{
+    const bool has_block = a->offer && a->offer->job.is_done;
+    check_loaded_origin(a);
+    if (has_block)
+        emit_block(a);
+    if (!a->offer)
+        start_offer(a);
+    return has_block;
+}
+
+void kap_agreed_settle_outputs(struct kap_agreed *a)
+{
+    const int64_t until_ns = kap_clock_mono(&kap_clock_system) + KAP_TAKEOVER_NS;
+    do
+        (void)kap_agreed_emit_outputs(a);
+    while (a->offer && kap_jobs_await_job(a->jobs, &a->offer->job, until_ns));
+}
+
+/* --- life --- */
+
+struct kap_agreed *kap_agreed_new(struct kap_node *n,
+                                  void (*emit)(struct kap_node *n, void *state, struct kap_str output))
+{
+    struct kap_agreed *a = KAP_NEW(struct kap_agreed);
+    *a = (struct kap_agreed){ n, emit, .owed = kap_map_new(), .jobs = kap_jobs_new(n, KAP_STR("other replicas")) };
+    return a;
+}
+
+void kap_agreed_free(struct kap_agreed *a)
+{
+    kap_jobs_free(a->jobs);
+    if (a->offer)
+        kap_jobs_release_job(&a->offer->job);
+    kap_buf_done(&a->own);
+    kap_map_free(a->owed);
+    kap_free(a);
+}
+
+bool kap_agreed_has_state(struct kap_agreed *a)
+{
+    check_loaded_origin(a);
+    return get_waiting(a).n || (a->origin && kap_node_has_replicas(a->node));
+}
+
+void kap_agreed_save(struct kap_agreed *a, struct kap_snap *w)
+{
+    struct kap_str key;
+    void *outputs;
+    kap_snap_u64(w, a->origin);
+    kap_snap_u64(w, a->emitted);
+    kap_snap_bytes(w, get_waiting(a));
+    kap_snap_u64(w, kap_map_len(a->owed));
+    for (size_t i = 0; kap_map_next(a->owed, &i, &key, &outputs);) {
+        uint64_t group;
+        memcpy(&group, key.p, sizeof group);
+        kap_snap_u64(w, group);
+        kap_snap_u64(w, (uintptr_t)outputs);
+    }
+}
+
+void kap_agreed_load(struct kap_agreed *a, struct kap_snap *r)
+{
+    struct output out;
+    a->origin = kap_snap_get_u64(r);
+    a->emitted = kap_snap_get_u64(r);
+    kap_buf_add(&a->own, kap_snap_get_bytes(r));
+    for (struct kap_reader own = { .in = get_waiting(a) }; own.in.n;)
+        r->bad |= !read_output(&own, &out);
+    for (size_t left = kap_snap_get_count(r); left && !r->bad; left--) {
+        const uint64_t group = kap_snap_get_u64(r);
+        set_owed(a, group, kap_snap_get_u64(r));
+    }
+    a->was_loaded = true;
+    kap_node_wake(a->node);
+}

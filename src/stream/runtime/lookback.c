@@ -1,0 +1,257 @@
+#include "stream/runtime/lookback.h"
+
+#include "base/mem.h"
+#include "lang/lambda/expr.h"
+#include "lang/lambda/functions.h"
+#include "stream/runtime/plan.h"
+
+#include <math.h>
+
+#define NOT_FILLED (-1) /* points of the past do not come to the node */
+
+/* sigma() depends on all values that came before. So many give it a usable mean and deviation. */
+#define SIGMA_NS (3600 * INT64_C(1000000000))
+#define SIGMA_POINTS 100
+
+static int64_t add_ns(int64_t a, int64_t b)
+{
+    int64_t sum;
+    return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
+}
+
+static int64_t times_ns(int64_t n, int64_t ns)
+{
+    int64_t product;
+    return __builtin_mul_overflow(n, ns, &product) ? INT64_MAX : product;
+}
+
+/* The longest reach of the nodes above, and the time between two messages that come from them. */
+static int64_t from_parents(const struct kap_graph_node *node, const int64_t *reaches, bool all_run,
+                            int64_t *interval_ns)
+{
+    int64_t ns = node->nparents ? NOT_FILLED : 0;
+    for (size_t i = 0; i < node->nparents; i++) {
+        const struct kap_graph_node *parent = node->parents[i];
+        const enum kap_on_past does = parent->type->run ? parent->type->run->on_past : KAP_PAST_STOPS;
+        if (all_run || does != KAP_PAST_STOPS)
+            ns = KAP_MAX(ns, reaches[parent->index]);
+        *interval_ns = KAP_MAX(*interval_ns, kap_plan(parent)->interval_ns);
+    }
+    return ns;
+}
+
+struct functions {
+    bool has_sigma, has_state, reads_outside;
+};
+
+static void find_functions(void *functions, const struct kap_expr *e)
+{
+    struct functions *found = functions;
+    if (!e || e->kind == KAP_EXPR_LITERAL)
+        return;
+    const struct kap_lambda_fn *fn = e->kind == KAP_EXPR_CALL ? kap_lambda_fn_find(e->name) : NULL;
+    found->has_sigma |= fn && kap_str_is(e->name, "sigma");
+    found->has_state |= fn && fn->flags & KAP_FN_STATE;
+    found->reads_outside |= fn && (fn->flags & (KAP_FN_STATE | KAP_FN_IMPURE)) == KAP_FN_IMPURE;
+    find_functions(found, e->left);
+    find_functions(found, e->right);
+    for (size_t i = 0; i < e->nargs; i++)
+        find_functions(found, e->args[i]);
+}
+
+/* Most nodes reset their expressions at each batch; those that learn do not. */
+static struct functions lasting_functions(const struct kap_graph_node *node)
+{
+    const struct kap_node_run *run = node->type->run;
+    struct functions found = { 0 };
+    if (run->expressions && (run->learn || node->parents[0]->edge == KAP_EDGE_STREAM))
+        run->expressions(node, find_functions, &found);
+    return found;
+}
+
+static struct kap_node_lookback own_reach(const struct kap_graph_node *node)
+{
+    const struct kap_node_run *run = node->type->run;
+    struct kap_node_lookback own = { 0 };
+    if (run->reach)
+        run->reach(node, &own);
+    if (lasting_functions(node).has_sigma) {
+        own.ns = KAP_MAX(own.ns, SIGMA_NS);
+        own.points = KAP_MAX(own.points, SIGMA_POINTS);
+    }
+    return own;
+}
+
+static void add_node(const struct kap_graph_node *node, int64_t interval_ns, bool all_run, const bool *kept,
+                     int64_t *reaches, struct kap_graph_lookback *all)
+{
+    int64_t *ns = &reaches[node->index], between_ns = 0;
+    *ns = from_parents(node, reaches, all_run, &between_ns);
+    all->interval_ns = KAP_MAX(all->interval_ns, kap_plan(node)->interval_ns);
+    if (*ns == NOT_FILLED || !node->type->run)
+        return;
+    const struct kap_node_lookback own = own_reach(node);
+    if (own.after)
+        *ns = KAP_MAX(*ns, reaches[own.after->index]);
+    all->counts_points |= own.points > 0 && between_ns < interval_ns;
+    if (own.unlimited && !all->unlimited)
+        all->unlimited = node;
+    *ns = add_ns(*ns, add_ns(own.ns, times_ns(own.points, KAP_MAX(between_ns, interval_ns))));
+    const bool holds_past = own.ns || own.points || node->nparents > 1; /* a join holds what a shift has moved ahead */
+    if (!kept || (holds_past && !kept[node->index]))
+        all->ns = KAP_MAX(all->ns, *ns);
+}
+
+/* Two passes, as kap_node_lookback.after may be sorted behind the node that names it. */
+static struct kap_graph_lookback reach_of(struct kap_graph *g, int64_t interval_ns, bool all_run, const bool *kept)
+{
+    struct kap_graph_lookback all = { 0 };
+    kap_plan_make(g);
+    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
+    KAP_AUTO_FREE int64_t *reaches = KAP_ARRAY(int64_t, g->n + 1);
+    for (size_t i = 0; i < 2 * g->n; i++)
+        add_node(sorted[i % g->n], interval_ns, all_run, kept, reaches, &all);
+    return all;
+}
+
+struct kap_graph_lookback kap_graph_lookback(struct kap_graph *g, int64_t interval_ns)
+{
+    return reach_of(g, interval_ns, false, NULL);
+}
+
+struct kap_graph_lookback kap_graph_lookback_lost(struct kap_graph *g, int64_t interval_ns, const bool *kept)
+{
+    return reach_of(g, interval_ns, false, kept);
+}
+
+struct kap_graph_lookback kap_graph_lookback_all(struct kap_graph *g, int64_t interval_ns)
+{
+    return reach_of(g, interval_ns, true, NULL);
+}
+
+bool kap_graph_is_replayable(struct kap_graph *g)
+{
+    struct functions found = { 0 };
+    kap_plan_make(g);
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_graph_node *node = g->nodes[i];
+        const struct kap_node_run *run = node->type->run;
+        if (!run || kap_plan(node)->waits || strcmp(node->type->kind, "sideload") == 0 ||
+            !(run->on_past == KAP_PAST_RUNS || run->recovers || run->is_idempotent))
+            return false;
+        if (run->expressions)
+            run->expressions(node, find_functions, &found);
+    }
+    return g->type == KAP_TASK_STREAM && !found.reads_outside;
+}
+
+bool kap_graph_depends_on_past(const struct kap_graph *g)
+{
+    for (size_t i = 0; i < g->n; i++) {
+        if (!g->nodes[i]->type->run)
+            continue;
+        if (g->nodes[i]->nparents > 1) /* It holds the messages of the parent that is ahead. */
+            return true;
+        const struct kap_node_lookback own = own_reach(g->nodes[i]);
+        if (own.asks_for_checkpoints)
+            continue;
+        if (own.ns || own.points || own.unlimited || own.has_history || lasting_functions(g->nodes[i]).has_state)
+            return true;
+    }
+    return false;
+}
+
+/* Below a shift the time of a message does not show how much of the past it has. */
+struct kap_partial_lookback kap_lookback_partial(const struct kap_graph_node *node, const bool *kept)
+{
+    const struct kap_graph *g = node->graph;
+    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
+    KAP_AUTO_FREE struct kap_partial_lookback *partial = KAP_ARRAY(struct kap_partial_lookback, g->n + 1);
+    for (size_t i = 0; sorted[i] != node; i++) {
+        const struct kap_graph_node *n = sorted[i];
+        struct kap_node_lookback own = { 0 };
+        if (!n->type->run || n->type->run->moves_times)
+            continue;
+        if (n->type->run->reach && !(kept && kept[n->index]))
+            n->type->run->reach(n, &own);
+        const int64_t ns = add_ns(partial[n->index].ns, own.partial_ns);
+        const int64_t results = KAP_MAX(partial[n->index].results, own.partial_results);
+        for (size_t k = 0; k < n->nchildren; k++) {
+            struct kap_partial_lookback *child = &partial[n->children[k]->index];
+            *child = (struct kap_partial_lookback){ KAP_MAX(child->ns, ns), KAP_MAX(child->results, results) };
+        }
+    }
+    return partial[node->index];
+}
+
+/* --- constants in conditions --- */
+
+struct comparing {
+    struct kap_str field;
+    double most;
+};
+
+/* NAN: it is no constant. */
+static double constant(const struct kap_expr *e)
+{
+    if (e->kind == KAP_EXPR_LITERAL && e->value.type == KAP_FLOAT)
+        return e->value.f;
+    if (e->kind == KAP_EXPR_LITERAL)
+        return e->value.type == KAP_INT || e->value.type == KAP_DURATION ? (double)e->value.i : NAN;
+    if (e->kind == KAP_EXPR_CALL && e->nargs == 1 && (kap_str_is(e->name, "float") || kap_str_is(e->name, "int")))
+        return constant(e->args[0]);
+    if (e->kind != KAP_EXPR_BINARY)
+        return NAN;
+    const double a = constant(e->left), b = isnan(a) ? NAN : constant(e->right);
+    switch (e->op) {
+    case KAP_OP_ADD: return a + b;
+    case KAP_OP_SUB: return a - b;
+    case KAP_OP_MUL: return a * b;
+    case KAP_OP_DIV: return b == 0 ? NAN : a / b;
+    default: return NAN;
+    }
+}
+
+/* What the field is multiplied with in the expression; NAN: that is something else. A join puts a prefix before names. */
+static double factor(const struct kap_expr *e, struct kap_str field)
+{
+    if (e->kind == KAP_EXPR_REFERENCE)
+        return kap_str_has_suffix(e->name, field) ? 1 : NAN;
+    if (e->kind == KAP_EXPR_CALL && e->nargs == 1 && (kap_str_is(e->name, "float") || kap_str_is(e->name, "int")))
+        return factor(e->args[0], field);
+    if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_MUL && e->op != KAP_OP_DIV))
+        return NAN;
+    const double by = constant(e->right);
+    return by > 0 ? factor(e->left, field) * (e->op == KAP_OP_MUL ? by : 1 / by) : NAN;
+}
+
+static void find_compared(void *ctx, const struct kap_expr *e)
+{
+    struct comparing *c = ctx;
+    if (!e || e->kind == KAP_EXPR_LITERAL)
+        return;
+    if (e->kind == KAP_EXPR_BINARY && e->op >= KAP_OP_EQ && e->op <= KAP_OP_GE) {
+        c->most = fmax(c->most, constant(e->right) / factor(e->left, c->field));
+        c->most = fmax(c->most, constant(e->left) / factor(e->right, c->field));
+    }
+    find_compared(c, e->left);
+    find_compared(c, e->right);
+    for (size_t i = 0; i < e->nargs; i++)
+        find_compared(c, e->args[i]);
+}
+
+double kap_lookback_compared(const struct kap_graph_node *node, struct kap_str field)
+{
+    const struct kap_graph *g = node->graph;
+    struct comparing c = { field, 0 };
+    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
+    KAP_AUTO_FREE bool *is_below = KAP_ARRAY(bool, g->n + 1);
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_graph_node *n = sorted[i];
+        for (size_t k = 0; k < n->nparents; k++)
+            is_below[n->index] |= n->parents[k] == node || is_below[n->parents[k]->index];
+        if (is_below[n->index] && n->type->run && n->type->run->expressions)
+            n->type->run->expressions(n, find_compared, &c);
+    }
+    return c.most;
+}

@@ -1,0 +1,71 @@
+/* Chronograf and the client of Kapacitor change a running task by disabling and enabling it. So the state of a disabled
+ * task is parked in memory for a moment. If the task is enabled with another script or other variables by then,
+ * its unchanged nodes keep their state. Disabling and enabling alone discards the state, as users expect. */
+#include "tasks/internal.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+
+#define PARKED_NS KAP_MINUTE
+
+void kap_parked_free(struct kap_parked_state *p)
+{
+    if (!p)
+        return;
+    kap_buf_done(&p->state);
+    kap_free(p);
+}
+
+/* Returns the previous one, or `p` itself if the task does not exist. */
+static struct kap_parked_state *exchange(struct kap_tasks *t, struct kap_str id, struct kap_parked_state *p)
+{
+    kap_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    struct kap_parked_state *previous = e ? e->parked : p;
+    if (e)
+        e->parked = p;
+    kap_unlock(&t->lock);
+    return previous;
+}
+
+void kap_tasks_park(struct kap_tasks *t, struct kap_str id)
+{
+    if (t->opt.engine && t->opt.checkpoints && kap_engine_executing(t->opt.engine, id)) {
+        struct kap_parked_state *p = KAP_NEW(struct kap_parked_state);
+        p->graph = kap_tasks_running(t, id).graph;
+        if (t->opt.source_stop)
+            t->opt.source_stop(t->opt.source_ctx, id);
+        const bool saved = kap_engine_stop_saving(t->opt.engine, id, &p->state, &p->position_ns, NULL) == KAP_OK;
+        p->until_ns = kap_clock_mono(t->opt.clock) + PARKED_NS;
+        kap_parked_free(saved && p->state.n ? exchange(t, id, p) : p);
+    }
+    kap_tasks_halt(t, id, true);
+}
+
+void kap_tasks_unpark(struct kap_tasks *t, const struct kap_definition *def)
+{
+    struct kap_parked_state *p = exchange(t, def->id, NULL);
+    struct kap_graph *graph;
+    struct kap_error err;
+    if (p && kap_clock_mono(t->opt.clock) < p->until_ns &&
+        kap_definition_graph(t, def, false, &graph, NULL, NULL, &err) == KAP_OK) {
+        if (kap_definition_fingerprint(def, graph) != p->graph)
+            kap_tasks_keep(t, def->id, p->graph, kap_buf_str(&p->state), p->position_ns);
+        kap_graph_unref(graph);
+    }
+    kap_parked_free(p);
+}
+
+void kap_tasks_expire_parked(struct kap_tasks *t)
+{
+    const int64_t now_ns = kap_clock_mono(t->opt.clock);
+    size_t i = 0;
+    void *value;
+    kap_lock(&t->lock);
+    while (kap_map_next(t->tasks, &i, NULL, &value)) {
+        struct kap_task_entry *e = value;
+        if (e->parked && e->parked->until_ns <= now_ns)
+            kap_parked_free(KAP_STEAL(e->parked));
+    }
+    kap_unlock(&t->lock);
+}

@@ -1,0 +1,115 @@
+/* Numbers and texts in messages; and a core that receives random bytes. */
+#include "protocol/replicated_log/wire.h"
+#include "test.h"
+
+#include "base/mem.h"
+#include "base/random.h"
+
+TEST(what_is_written_is_read)
+{
+    const uint64_t numbers[] = { 0, 1, 127, 128, 16384, UINT64_MAX };
+    const int64_t signed_numbers[] = { 0, -1, 1, INT64_MIN, INT64_MAX };
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    for (size_t i = 0; i < KAP_COUNT(numbers); i++)
+        put_number(&b, numbers[i]);
+    for (size_t i = 0; i < KAP_COUNT(signed_numbers); i++)
+        put_signed(&b, signed_numbers[i]);
+    put_word(&b, 42);
+    put_text(&b, KAP_STR("topic"));
+    struct reader r = { .in = kap_buf_str(&b) };
+    for (size_t i = 0; i < KAP_COUNT(numbers); i++)
+        assert_true(get_number(&r) == numbers[i]);
+    for (size_t i = 0; i < KAP_COUNT(signed_numbers); i++)
+        assert_true(get_signed(&r) == signed_numbers[i]);
+    assert_int_equal(get_word(&r), 42);
+    STR_EQ(get_text(&r), "topic");
+    assert_false(r.bad);
+    assert_int_equal(r.in.n, 0);
+}
+
+TEST(what_ends_too_early_is_bad)
+{
+    struct reader r = { .in = KAP_STR("\x05hell") };
+    assert_int_equal(get_text(&r).n, 0);
+    assert_true(r.bad);
+    struct reader endless = { .in = KAP_STR("\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff") };
+    get_number(&endless);
+    assert_true(endless.bad);
+}
+
+/* ---- random bytes ---- */
+
+static int64_t no_time(void *ctx)
+{
+    return 1;
+}
+static void no_send(void *ctx, struct kap_str member, struct kap_str bytes)
+{
+    struct kap_buf *sent = ctx;
+    kap_buf_reset(sent);
+    kap_buf_add(sent, bytes);
+}
+static void no_notice(void *ctx, const struct kap_replog_notice *n)
+{
+}
+static void *no_accept(void *ctx, const struct kap_replog_event *ev, struct kap_replog_handlers *ret)
+{
+    return NULL;
+}
+static void no_state_set(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob)
+{
+}
+static bool no_state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
+{
+    return false;
+}
+static void no_topic_drop(void *ctx, struct kap_str topic)
+{
+}
+static void no_store(void *ctx, const struct kap_replog_store *op)
+{
+}
+
+/* Messages with a valid header and random parts: each is refused or harmless. */
+TEST(a_core_survives_rubbish)
+{
+    const struct kap_clock clock = { no_time, no_time, NULL };
+    KAP_AUTO_BUF struct kap_buf sent = { 0 };
+    const struct kap_replog_io io = { .send = no_send,
+                                      .accept = no_accept,
+                                      .notice = no_notice,
+                                      .state_get = no_state_get,
+                                      .state_set = no_state_set,
+                                      .topic_drop = no_topic_drop,
+                                      .store = no_store,
+                                      .ctx = &sent };
+    const struct kap_replog_config a = { .self = KAP_STR("a"), .clock = &clock, .seed = 1 };
+    const struct kap_replog_config b = { .self = KAP_STR("b"), .clock = &clock, .seed = 2 };
+    const struct kap_member_life members[] = { { KAP_STR("a"), KAP_LIFE_ALIVE }, { KAP_STR("b"), KAP_LIFE_ALIVE } };
+    struct kap_replog *cores[] = { kap_replog_new(&a, &io), kap_replog_new(&b, &io) };
+    struct kap_random random;
+    kap_random_seed(&random, 7);
+    for (int i = 0; i < 2; i++)
+        kap_replog_members(cores[i], members, 2);
+    for (int i = 0; i < 6; i++) { /* they learn each other's process */
+        kap_replog_tick(cores[i % 2]);
+        kap_replog_message(cores[!(i % 2)], members[i % 2].id, kap_buf_str(&sent));
+    }
+    KAP_AUTO_BUF struct kap_buf message = { 0 };
+    for (int i = 0; i < 20000; i++) {
+        kap_buf_reset(&message);
+        kap_buf_add(&message, kap_buf_str(&sent));
+        for (uint64_t n = kap_random_below(&random, 6); n > 0 && message.n; n--)
+            message.p[kap_random_below(&random, message.n)] = (char)kap_random_u64(&random);
+        for (uint64_t n = kap_random_below(&random, 60); n > 0; n--)
+            kap_buf_addc(&message, (char)kap_random_below(&random, kap_random_below(&random, 2) ? 16 : 256));
+        kap_replog_message(cores[0], KAP_STR("b"), kap_buf_str(&message));
+    }
+    for (int i = 0; i < 2; i++)
+        kap_replog_free(cores[i]);
+}
+
+int main(void)
+{
+    return run_all_tests(NULL, NULL);
+}
