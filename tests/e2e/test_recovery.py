@@ -651,6 +651,22 @@ class Recovery(MembersWithATask):
         self.write(['m,host=a v=0 2'])
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'CRITICAL'), ('a', 'OK')])
 
+    def test_points_wait_for_influxdb_through_an_outage_and_a_restart(self):
+        refused, stored, is_up = [], [], threading.Event()
+
+        def write_lines(request):
+            (stored if is_up.is_set() else refused).extend(request.body.decode().splitlines())
+            return 204 if is_up.is_set() else 503
+        influx = Endpoint(write_lines)
+        self.addCleanup(influx.close)
+        server, = self.make("stream|from()|influxDBOut().cluster('out').flushInterval(10ms)", INFLUXDB % influx.url, names=('serverA',))
+        self.write([f'm v={n} {n}' for n in (1, 2, 3)])
+        wait_for('InfluxDB refuses a write', lambda: refused)
+        self.assertEqual(server.stop(), 0)
+        is_up.set()
+        self.start_all()
+        wait_for('the points', lambda: set(stored) == {f'm v={n} {n}000000000' for n in (1, 2, 3)})
+
     def test_a_crash_right_after_a_checkpoint_loses_none_of_its_alerts(self):
         """A follower stores a pending event after 0.2 s, unless a checkpoint needs it earlier."""
         sink = self.sink()
