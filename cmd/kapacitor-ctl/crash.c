@@ -20,7 +20,7 @@ static void format_crashes(const json_t *answer, struct kap_buf *out)
         kap_buf_adds(out, "No member has crashed.\n");
         return;
     }
-    struct kap_table *table = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *table = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(crashes); i++) {
         const json_t *crash = json_array_get(crashes, i);
         kap_text_table_row(table, (const char *[]){ text_of(json_object_get(crash, "time")),

@@ -419,7 +419,7 @@ static void to_table(const struct comparison *c, struct kap_buf *out)
         { c->sides[1].shown, 0, false, false },
         { "Reason", 0, false, false },
     };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < c->n; i++) {
         const struct difference *d = &c->v[i];
         const struct change *one = d->have[0] ? d->have[0] : d->have[1];

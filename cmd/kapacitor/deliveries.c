@@ -33,7 +33,7 @@ static int list_all(struct kap_client *c, const char *name, const struct kap_tex
         json_decref(answer);
         return kap_command_print_json(all);
     }
-    struct kap_table *t = kap_text_table_new(columns, n);
+    struct kap_text_table *t = kap_text_table_new(columns, n);
     json_array_foreach(json_object_get(answer, name), i, item)
     {
         char numbers[LISTED][24];

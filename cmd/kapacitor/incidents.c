@@ -95,7 +95,7 @@ static void add_section(struct kap_buf *out, const char *title, const json_t *in
     size_t i;
     if (json_array_size(incidents) == 0)
         return;
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(incidents, i, incident)
     {
         KAP_AUTO_BUF struct kap_buf level = { 0 }, name = { 0 }, when = { 0 }, who = { 0 };
@@ -167,7 +167,7 @@ int kap_alerts_incidents(struct kap_client *c, const char *last)
         return kap_program_failed(&err);
     if (kap_command_json)
         return kap_command_print_json(answer);
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "incidents"), i, incident)
     {
         KAP_AUTO_FREE char *open = kap_asprintf("%lld of %lld", (long long)kap_json_get_int(incident, "open"),

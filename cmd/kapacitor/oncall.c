@@ -71,7 +71,7 @@ static int list(struct kap_client *c)
         return kap_program_failed(&err);
     if (kap_command_json)
         return kap_command_print_json(answer);
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "schedules"), i, s)
     {
         KAP_AUTO_BUF struct kap_buf now = { 0 }, until = { 0 }, next = { 0 };

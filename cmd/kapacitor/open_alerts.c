@@ -68,7 +68,7 @@ static int list(struct kap_client *c, char **words, size_t n)
         return kap_program_failed(&err);
     if (kap_command_json)
         return kap_command_print_json(all);
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(all, i, alert)
     {
         const json_t *who = json_object_get(alert, "by");
@@ -178,7 +178,7 @@ static int why(struct kap_client *c, const struct kap_command *self, const char 
     kap_buf_addf(&out, "%s since %s%s%s\n", kap_json_get_cstr(answer, "level"),
                  kap_command_shorten_time(kap_json_get_cstr(answer, "level-since"), &when),
                  *held_by ? ", held back by " : "", held_by);
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "receivers"), i, receiver)
     {
         const bool has_time = *kap_command_shorten_time(kap_json_get_cstr(receiver, "time"), &when);
@@ -201,7 +201,7 @@ static void print_route(const json_t *answer, const char *topic, struct kap_buf 
                                                       { .title = "Kind" },
                                                       { .title = "Notified" },
                                                       { .title = "Detail" } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     const json_t *receivers = json_object_get(answer, "receivers"), *r;
     size_t i;
     json_array_foreach(receivers, i, r)

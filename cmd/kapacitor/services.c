@@ -44,7 +44,7 @@ static enum kap_status test_services(struct kap_client *c, const char *pattern, 
 static void print_results(const json_t *results, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = { { "Service", 20 }, { "Success", 10 }, { "Message" } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_t *result;
     size_t i;
     json_array_foreach((json_t *)(uintptr_t)results, i, result)

@@ -207,7 +207,7 @@ static void print_hits(struct kap_client *c, const json_t *silence)
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     const json_int_t hits = kap_json_get_int(answer, "hits");
     const json_t *alerts = json_object_get(answer, "events");
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(alerts) && i < SHOWN; i++)
         kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(json_array_get(alerts, i), "topic"),
                                                      kap_json_get_cstr(json_array_get(alerts, i), "id") });
@@ -347,7 +347,7 @@ static int list(struct kap_client *c)
         json_decref(answer);
         return kap_command_print_json(all);
     }
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "silences"), i, silence)
     {
         KAP_AUTO_BUF struct kap_buf matches = { 0 }, start = { 0 }, end = { 0 }, hours = { 0 };

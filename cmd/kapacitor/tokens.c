@@ -56,7 +56,7 @@ static void write_path(const char *name, struct kap_buf *path)
     }
 }
 
-static void add_row(struct kap_table *table, const json_t *token)
+static void add_row(struct kap_text_table *table, const json_t *token)
 {
     KAP_AUTO_BUF struct kap_buf permissions = { 0 };
     const json_t *list = json_object_get(token, "permissions");
@@ -84,7 +84,7 @@ static int list_tokens(struct kap_client *c)
     json_decref(response);
     if (kap_command_json)
         return kap_command_print_json(tokens);
-    struct kap_table *table = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *table = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(tokens); i++)
         add_row(table, json_array_get(tokens, i));
     kap_text_table_print(table, &out);

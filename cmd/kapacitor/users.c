@@ -89,7 +89,7 @@ static void print_users(const json_t *all, struct kap_buf *out)
     static const struct kap_text_column columns[] = { { "Name", 0, false, false },
                                                       { "Type", 0, false, false },
                                                       { "Permissions", 0, false, false } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *user = json_array_get(all, i), *list = json_object_get(user, "permissions");
         const char *name = json_string_value(json_object_get(user, "name"));

@@ -26,7 +26,7 @@ static int print_list(json_t *answer)
     if (kap_command_json)
         return kap_command_print_json(answer);
     const json_t *versions = json_object_get(answer, "versions");
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     for (size_t i = 0; i < json_array_size(versions); i++) {
         const json_t *v = json_array_get(versions, i);

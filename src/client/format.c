@@ -123,7 +123,7 @@ static void var_value(const json_t *var, struct kap_buf *out)
     }
 }
 
-static void print_table(struct kap_table *t, struct kap_buf *out)
+static void print_table(struct kap_text_table *t, struct kap_buf *out)
 {
     kap_text_table_print(t, out);
     kap_text_table_free(t);
@@ -137,7 +137,7 @@ static void var_table(const json_t *vars, bool with_description, struct kap_buf 
         { with_description ? "Default Value" : "Value", 40, true, false },
         { "Description", 40, true, false },
     };
-    struct kap_table *t = kap_text_table_new(columns, with_description ? 4 : 3);
+    struct kap_text_table *t = kap_text_table_new(columns, with_description ? 4 : 3);
     size_t n;
     const char **v = names(vars, &n);
     for (size_t i = 0; i < n; i++) {
@@ -160,7 +160,7 @@ void kap_format_tasks(const json_t *tasks, struct kap_buf *out)
                                                       { "Status", 10, true, false },
                                                       { "Executing", 10, true, false },
                                                       { "Databases and Retention Policies", 0, false, false } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t n;
     const json_t **v = sorted(tasks, "id", &n);
     for (size_t i = 0; i < n; i++) {
@@ -180,7 +180,7 @@ void kap_format_templates(const json_t *templates, struct kap_buf *out)
     static const struct kap_text_column columns[] = { { "ID", 3, false, false },
                                                       { "Type", 10, true, false },
                                                       { "Vars", 40, true, false } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t n, nvars;
     const json_t **v = sorted(templates, "id", &n);
     for (size_t i = 0; i < n; i++) {
@@ -218,7 +218,7 @@ void kap_format_recordings(const json_t *recordings, struct kap_buf *out)
         { "ID", 3, false, false },   { "Type", 8, true, false },  { "Status", 10, true, false },
         { "Size", 10, true, false }, { "Date", 23, true, false },
     };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(recordings); i++) {
         const json_t *v = json_array_get(recordings, i);
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
@@ -244,7 +244,7 @@ void kap_format_replays(const json_t *replays, struct kap_buf *out)
         { "ID", 3, false, false },    { "Task", 5, false, false }, { "Recording", 10, false, false },
         { "Status", 9, true, false }, { "Clock", 8, true, false }, { "Date", 23, true, false },
     };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(replays); i++) {
         const json_t *v = json_array_get(replays, i);
         KAP_AUTO_BUF struct kap_buf when = { 0 };
@@ -261,7 +261,7 @@ void kap_format_topics(const json_t *topics, struct kap_buf *out)
     static const struct kap_text_column columns[] = { { "ID", 3, false, false },
                                                       { "Level", 9, false, false },
                                                       { "Collected", 10, true, true } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
     json_array_foreach((json_t *)(uintptr_t)topics, i, v)
@@ -279,7 +279,7 @@ void kap_format_topic_handlers(const json_t *handlers, struct kap_buf *out)
     static const struct kap_text_column columns[] = { { "Topic", 11, false, false },
                                                       { "ID", 11, false, false },
                                                       { "Kind", 11, false, false } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
     json_array_foreach((json_t *)(uintptr_t)handlers, i, v)
@@ -315,7 +315,7 @@ static void cost_table(const json_t *cost, struct kap_buf *out)
         { "Memory", 10, true, false },
         { "Processor", 12, true, false },
     };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_t *nodes = json_object_get(cost, "nodes"), *node;
     const char *name;
     for (int all = 1; all >= 0; all--) {
@@ -397,7 +397,7 @@ void kap_format_top(const json_t *before, const json_t *now, double seconds, str
             v[running++] = spender_of(id, cost_of(before, id), cost);
     }
     qsort(v, running, sizeof *v, by_cost);
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < running; i++) {
         KAP_AUTO_BUF struct kap_buf cpu = { 0 };
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
@@ -464,7 +464,7 @@ static void event_table(const json_t *events, struct kap_buf *out)
                                                       { "Level", 9, true, false },
                                                       { "Message", 8, false, false },
                                                       { "Date", 23, true, false } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t n;
     const json_t **v = sorted(events, "id", &n);
     qsort(v, n, sizeof *v, by_event_time);
@@ -594,7 +594,7 @@ void kap_format_ingress_stats(const json_t *vars, struct kap_buf *out)
             v[n++] = value;
     }
     qsort(v, n, sizeof *v, by_source);
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < n; i++) {
         const json_t *tags = json_object_get(v[i], "tags");
         KAP_AUTO_BUF struct kap_buf points = { 0 };

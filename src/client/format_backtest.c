@@ -64,7 +64,7 @@ static void add_head(struct kap_buf *out, const json_t *r)
 /* --- the rules side by side --- */
 
 struct beside {
-    struct kap_table *t;
+    struct kap_text_table *t;
     const json_t *rules[RULES];
     size_t n;
 };
@@ -197,7 +197,7 @@ static void add_values(struct kap_buf *out, const json_t *r)
     json_t *v;
     if (json_array_size(json_object_get(r, "values")) == 0)
         return;
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(r, "values"), i, v)
     {
         static const char *const keys[] = { "notifications", "alerts", "lost", "long-lost" };
@@ -225,7 +225,7 @@ static void add_alerts(struct kap_buf *out, const json_t *r, const char *show)
                                                { .title = "id" },          { .title = "message" } };
     size_t i;
     json_t *a;
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(r, "alerts"), i, a)
     {
         KAP_AUTO_BUF struct kap_buf begin = { 0 };
@@ -269,7 +269,7 @@ void kap_format_backtests(json_t *results, struct kap_buf *out)
                                                { .title = keys[1], .width = 8, .right = true },
                                                { .title = keys[2], .width = 14, .right = true },
                                                { .title = "" } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     const json_t *result;
     const char *id;
     json_object_foreach(results, id, result)

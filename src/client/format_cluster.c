@@ -14,7 +14,7 @@ static void line(struct kap_buf *out, const char *key, const char *value)
     kap_buf_addf(out, "%s: %s\n", key, value);
 }
 
-static void print_table(struct kap_table *t, struct kap_buf *out)
+static void print_table(struct kap_text_table *t, struct kap_buf *out)
 {
     kap_text_table_print(t, out);
     kap_text_table_free(t);
@@ -29,7 +29,7 @@ static void observers(const json_t *cluster, struct kap_buf *out)
     json_t *o;
     if (json_array_size(list(cluster, "observers")) == 0)
         return;
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(list(cluster, "observers"), i, o) kap_text_table_row(
         t, (const char *const[]){ kap_json_get_cstr(o, "name"), kap_json_get_cstr(o, "gossip-address"),
                                   kap_json_get_cstr(o, "status") });
@@ -46,7 +46,7 @@ void kap_format_members(const json_t *cluster, struct kap_buf *out)
     line(out, "State", kap_json_get_cstr(cluster, "state"));
     line(out, "Cluster ID", kap_json_get_cstr(cluster, "cluster-id"));
     line(out, "Local Member ID", kap_json_get_cstr(cluster, "local-member-id"));
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *m;
     json_array_foreach(list(cluster, "members"), i, m) kap_text_table_row(
@@ -104,7 +104,7 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
                  kap_json_get_cstr(status, "gossip-security"));
     kap_buf_addf(out, "Events pending: %lld\n",
                  (long long)json_integer_value(json_object_get(status, "events-pending")));
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
     json_array_foreach(list(status, "certificates"), i, v) kap_buf_addf(
@@ -128,7 +128,7 @@ static void members_of(const json_t *things, const char *title, const char *key,
                        const char *list_title, struct kap_buf *out)
 {
     const struct kap_text_column columns[] = { { title, 30, false, false }, { list_title, 0, false, false } };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i, k;
     json_t *thing, *m;
     json_array_foreach((json_t *)(uintptr_t)things, i, thing)

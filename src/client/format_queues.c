@@ -35,7 +35,7 @@ void kap_format_queues(const json_t *answer, struct kap_buf *out)
         { "Member", 10, false, false },   { "State", 8, false, false },     { "Points", 8, false, false },
         { "Disk", 8, false, false },      { "Oldest", 8, false, false },    { "Last response", 0, false, false },
     };
-    struct kap_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *q;
     json_array_foreach(json_object_get(answer, "queues"), i, q)

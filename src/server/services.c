@@ -182,14 +182,15 @@ static void http_once(void *ctx, const struct kap_request_origin *origin, const 
     kap_buf_add(&name, origin->name);
     kap_buf_addc(&name, '\0');
     kap_buf_add(&name, req->url);
-    const struct kap_shared_call_spec work = { .task = origin->task,
-                                               .name = kap_buf_str(&name),
-                                               .most_ns = (req->timeout_ns ? req->timeout_ns : KAP_HTTP_TIMEOUT_NS) +
-                                                          REQUEST_MARGIN_NS,
-                                               .cancel = req->cancel,
-                                               .run = make_request,
-                                               .ctx = &r,
-                                               .caller = origin->caller };
+    const struct kap_shared_call_spec work = {
+        .task = origin->task,
+        .name = kap_buf_str(&name),
+        .most_ns = (req->timeout_ns ? req->timeout_ns : KAP_NODE_HTTP_TIMEOUT_NS) + REQUEST_MARGIN_NS,
+        .cancel = req->cancel,
+        .run = make_request,
+        .ctx = &r,
+        .caller = origin->caller
+    };
     enum kap_shared_call_outcome end;
     do {
         end = kap_shared_call_run(s->once, &work, &result);

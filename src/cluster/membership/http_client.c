@@ -43,7 +43,7 @@ static CURL *handle(void)
 static size_t keep(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *body = ctx;
-    const size_t room = KAP_HTTP_REPLY_BYTES - body->n;
+    const size_t room = KAP_NODE_HTTP_RESPONSE_BYTES - body->n;
     kap_buf_addn(body, p, KAP_MIN(n * size, room));
     return n * size;
 }
@@ -98,7 +98,7 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     char why[CURL_ERROR_SIZE] = "";
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     struct curl_slist *headers = header_list(req->headers);
-    const int64_t timeout_ns = req->timeout_ns > 0 ? req->timeout_ns : KAP_HTTP_TIMEOUT_NS;
+    const int64_t timeout_ns = req->timeout_ns > 0 ? req->timeout_ns : KAP_NODE_HTTP_TIMEOUT_NS;
     kap_http_url(h, req->url);
     kap_http_set_up(h, (struct kap_http_tls){ .skip_verify = req->skip_verify });
     kap_http_follow(h);

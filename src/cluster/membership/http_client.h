@@ -5,8 +5,8 @@
 
 #include "stream/runtime/services.h"
 
-#define KAP_HTTP_REPLY_BYTES (1 << 20)
-#define KAP_HTTP_TIMEOUT_NS (10 * INT64_C(1000000000))
+#define KAP_NODE_HTTP_RESPONSE_BYTES (1 << 20)
+#define KAP_NODE_HTTP_TIMEOUT_NS (10 * INT64_C(1000000000))
 
 void kap_http_client_request(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
 bool kap_http_client_connect(
